@@ -53,6 +53,9 @@ impl<K: Ord + Clone, V> ClockCache<K, V> {
 
     /// Evicts entries until both limits hold.
     pub fn shrink(&mut self, max_entries: usize, max_bytes: usize) {
+        if should_check!("the size and the queue of a cache are those of its entries", 4 * self.entries.len()) {
+            self.check_entries();
+        }
         while self.entries.len() > max_entries || self.bytes > max_bytes {
             let key = self.queue.pop_front().expect("an empty cache has no bytes");
             let entry = self.entries.get_mut(&key).expect("the queue has the keys of the entries");
@@ -64,6 +67,12 @@ impl<K: Ord + Clone, V> ClockCache<K, V> {
                 self.queue.push_back(key);
             }
         }
+    }
+
+    fn check_entries(&self) {
+        let bytes: usize = self.entries.values().map(|entry| entry.bytes).sum();
+        assert_eq!(self.bytes, bytes, "the size of a cache is not that of its entries");
+        assert_eq!(self.queue.len(), self.entries.len(), "the queue of a cache does not have each entry once");
     }
 
     pub(crate) fn values(&self) -> impl ExactSizeIterator<Item = &V> {

@@ -20,6 +20,7 @@
 //! is valid as long as these keys keep their values.
 
 mod caller;
+pub(crate) mod checks;
 mod definitions;
 pub(crate) mod estimates;
 mod object;

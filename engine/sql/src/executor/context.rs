@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::batch::Batch;
 use super::budget::Budget;
 use super::hash::AddressMap;
+use super::plain::Choices;
 use super::store::Store;
 use super::subquery::Memos;
 use super::{Boxed, Clock, Operator, Outer, Spill};
@@ -63,6 +64,8 @@ pub struct Context<'a> {
     pub(super) orders: RefCell<AddressMap<Rc<[usize]>>>,
     /// The operators whose rows are to be [counted](super::watch), by the address of their node.
     pub(super) watched: RefCell<AddressMap<Arc<Signature>>>,
+    /// `Some` if a step check runs the plan in the [plain way](super::plain).
+    pub(super) plain: Option<&'a Choices>,
 }
 
 impl<'a> Context<'a> {
@@ -95,6 +98,7 @@ impl<'a> Context<'a> {
             casts: RefCell::default(),
             orders: RefCell::default(),
             watched: RefCell::default(),
+            plain: None,
         }
     }
 
@@ -188,6 +192,10 @@ impl<'a> Context<'a> {
     pub(super) fn param(&self, position: usize) -> Result<&'a Value, Error> {
         let error = || Error::new(SqlState::UNDEFINED_PARAMETER, format!("there is no value for ${}", position + 1));
         self.params.get(position).ok_or_else(error)
+    }
+
+    pub(super) fn all_params(&self) -> &'a [Value] {
+        self.params
     }
 
     pub(super) fn profile(&self) -> Option<&'a Profile> {

@@ -24,6 +24,7 @@ mod batch;
 mod boundaries;
 mod budget;
 mod bytecode;
+mod checks;
 mod common;
 mod context;
 mod dense;
@@ -45,6 +46,7 @@ mod merge_join;
 pub(crate) mod output;
 mod pair_sort;
 mod pile;
+mod plain;
 mod point;
 mod probe;
 mod row;
@@ -76,9 +78,11 @@ pub use crate::settings::{STEPS_PER_MILLISECOND, Settings};
 pub use batch::Batch;
 use batch::WANTED;
 pub(crate) use bytecode::{Program, first_argument};
+pub(crate) use checks::Origin;
 pub use context::{Context, Profile, Tally};
 pub(crate) use lookup_join::reads_left_row;
 pub(crate) use pair_sort::{PairSorter, SortedPairs};
+pub(crate) use plain::PlainRun;
 pub(crate) use point::is_point;
 pub(crate) use screen::has_screen_only;
 pub use spill::DiskSpill;
@@ -212,6 +216,10 @@ impl Rows<'_> {
 
 /// Starts a plan. It reads no data before the first pull.
 pub fn open<'a>(node: &'a Node, ctx: &'a Context<'a>) -> Result<Rows<'a>, Failure> {
+    if should_check!("streamed rows are those of the plain way", 384) {
+        let operator = Gather::new(node, ctx, Position::default())?.boxed();
+        return Ok(Rows { operator: checks::Compared::boxed(ctx, node, operator), width: node.width() });
+    }
     Ok(Rows { operator: Gather::new(node, ctx, Position::default())?.boxed(), width: node.width() })
 }
 
@@ -230,6 +238,9 @@ pub fn collect(node: &Node, ctx: &Context<'_>) -> Result<Vec<Row>, Failure> {
             return Err(ctx.out_of_memory());
         }
         batch.into_rows(&mut rows);
+    }
+    if should_check!("collected rows are those of the plain way", 384) {
+        checks::check_result(node, &rows, ctx)?;
     }
     Ok(rows)
 }
@@ -328,6 +339,8 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
                 Box::new(aggregate::SortedAggregate::new(ctx, aggregate, below(&aggregate.input)?))
             }
         },
+        // `Plain` sorts the rows itself.
+        Node::Sort { input, .. } if ctx.plain.is_some() => below(input)?,
         Node::Sort { input, keys, first } => {
             Box::new(sort::Sort::new(ctx, whole(input)?, keys, first.as_ref(), input.width()))
         }
@@ -356,6 +369,9 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
         }
         Node::Common { id, .. } => Surplus::boxed(common::Common::new(ctx, *id)),
     };
+    if ctx.plain.is_some() {
+        return Ok(plain::Plain::boxed(ctx, node, operator));
+    }
     let operator = ctx.with_counter(node, operator);
     // EXPLAIN ANALYZE wraps every operator; normal execution pays nothing for it.
     Ok(match ctx.profile() {

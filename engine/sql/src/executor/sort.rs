@@ -457,6 +457,11 @@ impl Operator for Sort<'_> {
         }
         let batch = sorted.next_batch(want.min(*left))?;
         *left -= batch.as_ref().map_or(0, Batch::len);
+        if let Some(batch) = &batch
+            && should_check!("sorted rows are in order", batch.len())
+        {
+            super::checks::check_sorted(batch, self.keys);
+        }
         Ok(batch)
     }
 }

@@ -96,6 +96,9 @@ impl Env<'_> {
 
     /// The subquery's result for a row, from the cache if possible.
     fn answer(self, subquery: &Subquery, row: Tuple<'_>) -> Result<Answer, Failure> {
+        if self.ctx.plain.is_some() && !(subquery.outer.is_empty() && subquery.plan.outer_commons().is_empty()) {
+            return self.run(subquery, row);
+        }
         let address = std::ptr::from_ref(subquery).addr();
         let memo = {
             let mut memos = self.ctx.memos.borrow_mut();

@@ -10,6 +10,7 @@
 
 pub(crate) mod describe;
 mod locker;
+pub(crate) mod observer;
 mod writers;
 
 pub use self::describe::targets;

@@ -1,6 +1,7 @@
 //! Planned statements. A plan can run any number of times, as long as the schema stays the same.
 
 mod body;
+mod checks;
 pub(crate) mod explain;
 mod lessons;
 mod programs;
@@ -66,6 +67,8 @@ pub struct Plan {
     is_nested: bool,
     /// How much of the limit of nesting it takes.
     levels: usize,
+    /// `None` if no step check follows its writes.
+    table_check: Option<checks::TableCheck>,
 }
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -126,6 +129,7 @@ impl Plan {
             reads_query: uses.reads_query.get(),
             is_nested: locals.is_some(),
             levels: 6 + uses.depth.get() + uses.joins.get().min(200),
+            table_check: None,
         })
     }
 
@@ -164,6 +168,9 @@ impl Plan {
         let known = *self.current.read();
         if snapshot.zip(known).is_some_and(|(snapshot, known)| snapshot.has_schema_of(&known)) {
             self.seen.iter().try_for_each(|(key, _)| txn.rely_on(key))?;
+            if txn.present().is_none() && should_check!("a reused plan has the present catalog", 64 * self.seen.len()) {
+                self.check_seen(txn)?;
+            }
             return Ok(true);
         }
         let current = is_unchanged(&self.seen, txn)?;
@@ -180,6 +187,7 @@ impl Plan {
 
     /// Runs the plan. If it fails, its writes are rolled back, but not those of earlier statements.
     pub fn execute(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
+        let catalog = self.catalog_for_check(txn)?;
         let savepoint = txn.savepoint();
         let mut result = match &self.interpreter {
             Some(interpreter) => Run::within(environment, interpreter, |run, environment| {
@@ -197,6 +205,10 @@ impl Plan {
             && !environment.variables.and_then(Variables::inputs).is_some_and(Inputs::is_in_transaction)
         {
             result = result.and_then(|output| ddl::before_commit(txn).map(|()| output));
+        }
+        if engine_base::check::is_on() {
+            result = result
+                .and_then(|output| self.check_effects(catalog.as_ref(), txn, environment.functions).map(|()| output));
         }
         if result.is_err() {
             txn.rollback_to(savepoint);

@@ -46,6 +46,13 @@ impl Frame<'_> {
                 self.txn.rollback_to(savepoint);
                 self.undo_settings(&changes.pending, |_| true);
                 self.changes = changes;
+                if engine_base::check::is_on() {
+                    let pending = super::settings::pending(self.environment().variables);
+                    assert_eq!(
+                        pending, self.changes.pending,
+                        "a setting has outlived the block that an exception has undone"
+                    );
+                }
                 self.handle(error, handler).inspect(|_| self.site = site)?
             }
             result => result?,

@@ -5,6 +5,8 @@
 //! As in PostgreSQL, after a failed statement only ROLLBACK is possible (25P02). A rollback also undoes what SET has
 //! changed. The end of the transaction always undoes SET LOCAL.
 
+mod checks;
+
 use crate::error::{Error, Failure, SqlState};
 use crate::executor::output::Output;
 use crate::settings::Variables;
@@ -30,6 +32,7 @@ struct Saved {
     locks: Mark,
     changed: Option<Box<Changed>>,
     is_read_only: bool,
+    for_check: Option<Box<checks::VisibleState>>,
 }
 
 /// The settings of a session during a transaction that has changed them.
@@ -126,6 +129,7 @@ impl Block {
                     locks: self.txn.mark(),
                     changed: self.changed.clone(),
                     is_read_only: self.txn.is_read_only(),
+                    for_check: engine_base::check::is_on().then(|| Box::new(self.visible_state(session))),
                 };
                 self.savepoints.push((name, saved));
                 Output::Savepoint
@@ -148,6 +152,9 @@ impl Block {
                 self.txn.refuse_writes(saved.is_read_only);
                 self.changed.clone_from(&saved.changed);
                 self.failed = false;
+                if should_check!("ROLLBACK TO restores the session") {
+                    self.check_rolled_back(&name, session);
+                }
                 Output::Rollback
             }
             Kind::SetTransaction { read_only, isolation, session: false } => {

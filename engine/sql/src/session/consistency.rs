@@ -19,6 +19,7 @@ use crate::dml::{check_row, has_key, refers, rows_of};
 use crate::error::Failure;
 use crate::executor::{self, Context};
 use crate::functions::Registry;
+use crate::locking::observer::observe;
 use crate::routine::new_interpreter;
 use crate::schema::{Column, Index, Row, RowKey, Table};
 use crate::syntax::parse_expression;
@@ -60,6 +61,30 @@ pub fn inconsistencies(txn: &dyn Transaction, functions: &Registry) -> Result<Ve
         }
     }
     Ok(found)
+}
+
+/// The step check of a table that a statement has changed. It gives up on a large one.
+pub(super) fn check_table(table: &Table, txn: &dyn Transaction, functions: &Registry) -> Result<()> {
+    let functions = &functions.with_interpreter(new_interpreter);
+    // Indexes and constraints each get their own budget of reads.
+    for is_of_indexes in [true, false] {
+        let found = observe(txn, |txn| {
+            let (catalog, mut found) = (Catalog::new(txn), Vec::new());
+            let binder = &Binder::new(&catalog, functions, &[]);
+            let mut examination = Examination { table, binder, txn, functions, found: &mut found };
+            if is_of_indexes {
+                examination.keys()?;
+            } else {
+                examination.columns()?;
+                examination.foreign_keys()?;
+                examination.checks()?;
+            }
+            Ok(found)
+        })?;
+        let Some(found) = found else { break };
+        assert!(found.is_empty(), "a table is inconsistent after a statement: {found:?}");
+    }
+    Ok(())
 }
 
 /// The examination of one table.

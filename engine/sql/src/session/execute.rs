@@ -26,6 +26,7 @@ impl Plan {
         environment: Environment<'_>,
     ) -> Result<Self> {
         Self::with_interpreter(new_interpreter, statement, params, None, txn, environment)
+            .map(|plan| plan.with_table_check(super::consistency::check_table))
     }
 }
 

@@ -105,6 +105,9 @@ impl Prepared {
         environment: Environment<'_>,
     ) -> Result<Arc<Plan>, Failure> {
         let Planned { plan, pattern } = self.current_plan(params, txn, environment)?;
+        if should_check!("a plan agrees with a new one without the optimizer", 1100) {
+            plan.check_against_new(&self.statement, params, txn, environment)?;
+        }
         let inputs = environment.variables.and_then(Variables::inputs);
         if let Some(inputs) = inputs.filter(|_| plan.may_read_query()) {
             inputs.set_query(self.text.clone());

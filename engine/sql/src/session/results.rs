@@ -27,6 +27,8 @@ pub struct CacheSlot<'a> {
     inputs: &'a Inputs,
     key: Key,
     source: Source,
+    /// The parameters and the settings, if step checks are on.
+    for_check: Option<(Vec<Value>, &'a Variables)>,
 }
 
 impl Prepared {
@@ -47,7 +49,8 @@ impl Prepared {
             return None;
         }
         inputs.take_was_asked();
-        Some(CacheSlot { inputs, key: self.key(params, variables)?, source })
+        let for_check = engine_base::check::is_on().then(|| (params.to_vec(), variables));
+        Some(CacheSlot { inputs, key: self.key(params, variables)?, source, for_check })
     }
 
     /// From the bytes of the parameters, because 1.0 equals 1.00, and is shown differently.
@@ -60,6 +63,12 @@ impl Prepared {
 impl CacheSlot<'_> {
     pub fn get(&self, plan: &Plan, txn: &dyn Transaction) -> Option<Output> {
         let rows = self.inputs.caches.results.get(&self.key, txn)?;
+        if let Some((params, variables)) = &self.for_check
+            && should_check!("a cached result is that of a new run")
+        {
+            // If the store fails, this is a miss, and the query reads the store itself.
+            plan.check_cached_rows(&rows, params, txn, variables).ok()?;
+        }
         Some(Output::Select { columns: plan.columns()?.to_vec(), rows })
     }
 

@@ -3,6 +3,8 @@
 //! Only the gateway computes these, and the log gets the finished rows. So replicas agree. A statement that runs again gets the
 //! same inputs again, so it leaves no gap in a sequence. Its notices and its changes of settings wait here for the session.
 
+mod checks;
+
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -195,6 +197,9 @@ impl Inputs {
                 .values_mut()
                 .for_each(|calls| *calls = Calls { before: calls.current(), ..Calls::default() });
         }
+        if should_check!("a statement inherits nothing from the one before") {
+            self.check_new_statement();
+        }
     }
 
     /// The statement runs again.
@@ -205,6 +210,9 @@ impl Inputs {
             let draws = &mut *self.draws.write();
             (draws.randoms, draws.wanted) = (0, None);
             draws.sequences.values_mut().for_each(|calls| calls.next = 0);
+        }
+        if should_check!("a statement that runs again gets the same inputs") {
+            self.check_new_run();
         }
     }
 

@@ -202,6 +202,11 @@ impl Variables {
         self.values.dialect
     }
 
+    /// The same settings for a step check, whose work must not count for the session.
+    pub(crate) fn for_check(&self) -> Self {
+        Self { inputs: self.inputs().map(|inputs| Arc::new(inputs.copy_for_check())), ..self.clone() }
+    }
+
     pub(crate) fn lookup(&self) -> &Arc<Lookup> {
         &self.values.lookup
     }

@@ -7,6 +7,7 @@ use super::{Compiled, Program, Vector, machine};
 use crate::algebra::Expr;
 use crate::error::Failure;
 use crate::executor::batch::{Batch, WANTED};
+use crate::executor::checks::check_compiled_value;
 use crate::executor::evaluate::{Env, Tuple};
 use crate::types::Value;
 
@@ -57,6 +58,9 @@ impl<'a> Evaluator<'a> {
             }
         }
         if let Some(value) = position.checked_sub(self.start).and_then(|offset| self.values.get(offset)) {
+            if engine_base::check::is_on() && self.filter.is_none() {
+                check_compiled_value(self.expr, Tuple::of(rows.row(position)), value, env);
+            }
             return Ok(value);
         }
         let row = Tuple::of(rows.row(position));

@@ -38,6 +38,7 @@ mod vector;
 
 use super::Context;
 use super::batch::Batch;
+use super::checks::{check_compiled_condition, check_compiled_value};
 use super::evaluate::{Env, Tuple};
 use super::hash::is_of_values;
 use crate::algebra::Expr;
@@ -61,6 +62,9 @@ knob! {
 impl Context<'_> {
     /// From how many rows on expressions are compiled.
     pub(super) fn compiles_from(&self) -> usize {
+        if self.plain.is_some() {
+            return usize::MAX;
+        }
         if self.variables.is_none_or(Variables::uses_bytecode) { MIN_ROWS.get() } else { usize::MAX }
     }
 }
@@ -108,6 +112,11 @@ impl<'a> Compiled<'a> {
     pub fn retain(&mut self, filter: &'a Expr, rows: &mut Batch, env: Env<'_>) -> Result<(), Failure> {
         if rows.len() >= env.ctx.compiles_from() {
             let Selected { positions, is_final } = self.select(filter, rows, env)?;
+            if is_final && engine_base::check::is_on() {
+                for (row, position) in rows.iter().zip(0_u32..) {
+                    check_compiled_condition(filter, Tuple::of(row), positions.binary_search(&position).is_ok(), env);
+                }
+            }
             rows.retain_positions(&positions);
             if is_final {
                 return Ok(());
@@ -156,6 +165,11 @@ pub(super) fn project<'a>(
         } else {
             let Some(vector) = compiled.evaluate(expr, rows, env)? else { return Ok(None) };
             vector.write_to(places)?;
+            if engine_base::check::is_on() {
+                for (row, result) in rows.iter().zip(out.iter()) {
+                    check_compiled_value(expr, Tuple::of(row), &result[slot], env);
+                }
+            }
         }
     }
     Ok(Some(out))

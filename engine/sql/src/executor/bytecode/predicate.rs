@@ -11,6 +11,7 @@ use super::{Compiled, Selected};
 use crate::algebra::Expr;
 use crate::error::Failure;
 use crate::executor::batch::WANTED;
+use crate::executor::checks::check_compiled_condition;
 use crate::executor::evaluate::{Env, Tuple};
 use crate::types::SmolStr;
 
@@ -57,6 +58,11 @@ impl<'a> Predicate<'a> {
             pairs.push(pair);
             pairs.extend(following().take(most - 1));
             self.decide(condition, &Pairs(pairs), env)?;
+        }
+        if engine_base::check::is_on()
+            && let Some(&Some(passes)) = self.verdicts.front()
+        {
+            check_compiled_condition(condition, pair, passes, env);
         }
         self.verdicts.pop_front().flatten().map_or_else(|| env.holds(Some(condition), pair), Ok)
     }
