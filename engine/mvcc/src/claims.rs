@@ -6,6 +6,8 @@
 //!
 //! A rollback to a savepoint releases locks, so it also removes their reads: those only protected the writes that it undoes.
 
+mod checks;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -131,6 +133,7 @@ impl Claims {
                 }
             }
         }
+        self.check_indexes();
     }
 
     fn forget_key(keys: &mut BTreeMap<Key, [u8; 2]>, list: List, lock: &Lock) {
@@ -145,6 +148,7 @@ impl Claims {
     /// Begins a run of a statement.
     #[doc(hidden)]
     pub fn begin(&mut self, known: Known) {
+        self.check_indexes();
         self.attempt = Attempt { known, start: self.mark(), ..Attempt::default() };
     }
 
@@ -174,6 +178,7 @@ impl Claims {
             self.memory -= LOCK + lock.key.len();
             Self::forget_key(&mut self.keys, List::Locks, &lock);
         }
+        self.check_indexes();
     }
 
     /// Whether the statement has claimed locks, and has not got any yet.

@@ -8,12 +8,16 @@
 //! a [retired](super::space::retired) prefix. What tells so is removed last. The marker of a prefix stands behind all data, and
 //! stages are forgotten at the end of a sweep.
 
+mod checks;
+
 use std::ops::Bound;
 
+use super::checks::WINDOW;
 use super::layout::{self, SWEPT, VersionKey, VersionRef};
 use super::space::RETIRED;
 use super::stages::{Fate, Stages};
 use super::{Error, ROWS, Version};
+use engine_base::check;
 use engine_storage::encoding::keycode::prefix_range;
 use engine_storage::{Batch, Storage};
 
@@ -159,6 +163,11 @@ impl Sweep {
             }
             entries.next().transpose()?.map(|entry| Bound::Included(entry.key.into_owned()))
         };
+        if !garbage.is_empty()
+            && should_check!("garbage collection keeps what the watermark sees", 4 * garbage.len().min(WINDOW))
+        {
+            checks::check_removals(&garbage, self.watermark, storage, &stages.parts)?;
+        }
         let removed = garbage.len() as u64;
         let mut keys = garbage.into_iter().peekable();
         while keys.peek().is_some() {
@@ -166,6 +175,9 @@ impl Sweep {
             storage.apply(Batch { operations })?;
         }
         if rest.is_none() {
+            if check::is_on() && stages.parts.first_hidden(self.watermark).is_some() {
+                checks::check_none_aborted(self.watermark, storage, &stages.parts)?;
+            }
             let mut batch = Batch::default();
             batch.set(SWEPT.to_vec(), self.watermark.to_be_bytes().to_vec());
             stages.keys_to_forget(storage, self.watermark)?.into_iter().for_each(|key| batch.delete(key));

@@ -11,6 +11,7 @@ extern crate engine_base;
 #[macro_use]
 extern crate engine_testing;
 
+mod checks;
 mod claims;
 mod cursor;
 mod gap;

@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 use super::cursor::Pairs;
 use super::view::{Merge, Own};
 use super::{Change, Claims, Cursor, Error, Isolation, Past, Read, RowNumber, Savepoint, Scan, Transaction};
+use engine_base::check;
 use engine_storage::{KeyRange, Report, is_empty_range};
 
 struct Overlay<'a> {
@@ -37,6 +38,9 @@ pub fn with_writers<T, E: From<Error>>(
     let first = txn.fresh_row();
     let overlay = Overlay { keeps_notes: true, ..Overlay::new(txn, txn.modes().1, first) };
     let result = work(&mut Handle { overlay: &overlay, end: usize::MAX })?;
+    if check::is_on() {
+        overlay.check_keys();
+    }
     let Overlay { log, last_row, notes, .. } = overlay;
     for note in notes.into_inner() {
         txn.note(note);
@@ -70,6 +74,15 @@ impl<'a> Overlay<'a> {
             notes: RefCell::default(),
             last_row: Cell::new(last_row),
         }
+    }
+
+    /// A step check: `keys` is the index of `log`.
+    fn check_keys(&self) {
+        let mut keys = BTreeMap::<Vec<u8>, Vec<usize>>::new();
+        for (position, (key, _)) in self.log.borrow().iter().enumerate() {
+            keys.entry(key.clone()).or_default().push(position);
+        }
+        assert_eq!(*self.keys.borrow(), keys, "the index of an overlay differs from its writes");
     }
 
     fn write(&self, key: Vec<u8>, change: Change) -> Result<(), Error> {

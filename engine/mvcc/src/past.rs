@@ -9,6 +9,7 @@ use std::cell::RefMut;
 use std::collections::{BTreeMap, btree_map};
 use std::sync::atomic::AtomicBool;
 
+use super::checks::reading::ReadCheck;
 use super::reader::Reader;
 use super::view::Merge;
 use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Scan, Transaction, Txn};
@@ -60,6 +61,11 @@ impl<'a, S: Storage> PastView<'a, S> {
         past.catch_up(txn);
         Self { reader, txn, past }
     }
+
+    #[inline]
+    fn read_check(&self) -> Option<ReadCheck<'_>> {
+        ReadCheck::begin(self, &self.reader, self.txn, self.past.savepoint)
+    }
 }
 
 impl<S: Storage> Transaction for PastView<'_, S> {
@@ -68,6 +74,9 @@ impl<S: Storage> Transaction for PastView<'_, S> {
     }
 
     fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {
+        if let Some(check) = self.read_check() {
+            return check.read(key, read);
+        }
         let own = match self.past.hidden.get(key) {
             Some(before) => before.as_ref(),
             None => self.txn.own(key),
@@ -83,6 +92,9 @@ impl<S: Storage> Transaction for PastView<'_, S> {
     }
 
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {
+        if let Some(check) = self.read_check() {
+            return check.scan(&range, read);
+        }
         self.txn.record_range(&range, read);
         if is_empty_range(&range) {
             return self.reader.scan(&range);

@@ -73,7 +73,7 @@ pub(super) enum Fate {
 
 /// The positions of all parts. A reader keeps a copy, which stays right for its snapshot: whatever happens later happens at later
 /// positions.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Parts {
     /// In ascending order.
     fates: Vec<(Version, Fate)>,
@@ -111,7 +111,7 @@ impl Parts {
     }
 }
 
-#[derive(Default)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct Stages {
     open: BTreeMap<StageId, OpenStage>,
     ended: BTreeMap<StageId, (Version, Ending)>,

@@ -5,6 +5,7 @@
 //! step (`garbage`).
 
 mod census;
+mod checks;
 mod checksum;
 mod copy;
 mod era;
@@ -28,13 +29,14 @@ pub(crate) use self::large::Spilling;
 use self::large::Spills;
 pub use self::outgoing::Outgoing;
 pub use self::staging::Part;
+use super::checks::WINDOW;
 use super::garbage::{Garbage, SWEEP_STEP, Sweep};
 use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, invalid};
 use super::reader::Reader;
 use super::recent::Recent;
 use super::stages::{Changes, Parts, Stages};
 use super::{Commit, Conflict, Cursor, Error, ROWS, Scan, Snapshot, Time, Version};
-use engine_base::disk;
+use engine_base::{check, disk};
 use engine_storage::{Batch, Entry, KeyRange, Pair, Progress, Storage};
 
 pub struct Store<S: Storage> {
@@ -67,6 +69,8 @@ pub struct Store<S: Storage> {
     exports: Arc<()>,
     /// The memory of the last batch. It holds only the pair with the applied position, or nothing.
     spare: Batch,
+    /// The key at which the step check of stored versions goes on.
+    next_checked: Vec<u8>,
 }
 
 /// Not generic, because a commit would be compiled anew for each pair of iterators and each storage.
@@ -102,6 +106,7 @@ impl<S: Storage> Store<S> {
             number: 0,
             exports,
             spare: Batch::default(),
+            next_checked: Vec::new(),
         };
         store.load()?;
         Ok(store)
@@ -284,6 +289,9 @@ impl<S: Storage> Store<S> {
                 return Ok(Err(Conflict::Read { key: key.clone(), version }));
             }
         }
+        if check::is_on() && snapshot >= self.watermark {
+            self.check_not_removed(keys, snapshot)?;
+        }
         Ok(Ok(()))
     }
 
@@ -302,6 +310,17 @@ impl<S: Storage> Store<S> {
     /// newer than its snapshot (first committer wins). A snapshot below the watermark is refused, because garbage
     /// collection may have removed the tombstone that conflicts.
     pub fn validate(&self, commit: &Commit) -> Result<Result<(), Conflict>, Error> {
+        let verdict = self.find_conflict(commit)?;
+        let lookups = commit.writes.len() + commit.read_keys.len() + 4 * commit.read_ranges.len();
+        if commit.snapshot < self.applied
+            && should_check!("the verdict on a commit follows from the stored versions", 32 * lookups.min(WINDOW))
+        {
+            self.check_verdict(commit, verdict.as_ref().err())?;
+        }
+        Ok(verdict)
+    }
+
+    fn find_conflict(&self, commit: &Commit) -> Result<Result<(), Conflict>, Error> {
         let Commit { snapshot, writes, read_keys, read_ranges } = commit;
         if *snapshot < self.watermark {
             return Ok(Err(Conflict::TooOld { watermark: self.watermark }));
@@ -368,6 +387,9 @@ impl<S: Storage> Store<S> {
                 last = middle;
             }
         }
+        if check::is_on() {
+            self.check_position_at(time, first)?;
+        }
         Ok(first)
     }
 
@@ -379,7 +401,11 @@ impl<S: Storage> Store<S> {
         writes: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
         meta: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<(), Error> {
-        self.commit_beside_stages(time, version, &mut writes.into_iter(), &mut meta.into_iter())
+        self.commit_beside_stages(time, version, &mut writes.into_iter(), &mut meta.into_iter())?;
+        if check::is_on() {
+            self.check_after_commit(time)?;
+        }
+        Ok(())
     }
 
     fn commit_beside_stages(

@@ -3,6 +3,7 @@
 //! The state is plain data. It can be stored or sent, and continued over any replica that has applied its snapshot. But
 //! writes that [spill](super::spill) tie the transaction to its store.
 
+mod checks;
 mod locking;
 
 use std::cell::RefCell;
@@ -11,10 +12,13 @@ use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
 
+use super::checks::WINDOW;
+use super::checks::shadow::Shadow;
 use super::reader::Reader;
 use super::reads::Reads;
 use super::spill::{SpillId, Spilled};
 use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
+use engine_base::check;
 use engine_base::latch::Latch;
 use engine_storage::{Batch, KeyRange, Storage};
 
@@ -28,6 +32,7 @@ const WRITE: usize = 192;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+#[expect(clippy::unsafe_derive_deserialize, reason = "a probe only places a static in a section")]
 pub struct Txn {
     snapshot: Version,
     isolation: Isolation,
@@ -70,6 +75,8 @@ struct Overflow {
     memory: Option<usize>,
     /// The writes before those in memory.
     spilled: Option<Box<Spilled>>,
+    /// For step checks. `None` if they are off, or if the transaction was deserialised or has become too large.
+    shadow: Option<Box<Shadow>>,
 }
 
 /// The estimate of memory does not count, because it is not serialised.
@@ -116,6 +123,7 @@ pub enum Conflict {
 impl Txn {
     pub fn new(snapshot: Version, isolation: Isolation, read_only: bool) -> Self {
         let (writes, undo, reads, identity, rows, alone, past, overflow) = Default::default();
+        let overflow = Overflow { shadow: check::is_on().then(Box::default), ..overflow };
         Self {
             snapshot,
             isolation,
@@ -226,6 +234,15 @@ impl Txn {
 
     /// Turns the transaction into its request to commit.
     pub fn into_commit(self) -> Commit {
+        if self.spilled().is_none()
+            && should_check!("a commit has all writes and reads of its transaction", 4 * self.shadow_size())
+        {
+            return self.into_checked_commit();
+        }
+        self.assemble_commit()
+    }
+
+    fn assemble_commit(self) -> Commit {
         self.record_claimed_reads();
         let (mut read_keys, mut read_ranges) = (Vec::new(), Vec::new());
         let reads = self.reads.into_inner();
@@ -289,6 +306,9 @@ impl Txn {
         }
         if let Some(mut claims) = self.implicit_claims() {
             claims.wrote(&key, value.is_none());
+        }
+        if self.shadow().is_some() {
+            self.note_write(&key, value.as_deref());
         }
         if let Some(value) = value.as_ref().filter(|_| super::space::is_data(&key)) {
             self.overflow.added += (key.len() + value.len()) as u64;
@@ -355,6 +375,19 @@ impl Txn {
     }
 
     fn validate_by<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
+        let verdict = self.find_conflict(reader)?;
+        if verdict.is_ok()
+            && should_check!(
+                "nobody has changed what a valid transaction has used",
+                32 * self.shadow_size().min(WINDOW)
+            )
+        {
+            reader.with(|store| self.check_valid(store))?;
+        }
+        Ok(verdict)
+    }
+
+    fn find_conflict<S: Storage>(&self, reader: Reader<'_, S>) -> Result<Result<(), Conflict>, Error> {
         if self.claims.is_some() && reader.with(|store| self.is_untouched(store))? {
             return self.spilled().map_or(Ok(Ok(())), |spilled| Store::validate_spilled(reader, spilled));
         }
@@ -375,6 +408,9 @@ impl Txn {
 
     /// Undoes all writes since the savepoint, the latest first.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        if let Some(shadow) = &mut self.overflow.shadow {
+            shadow.roll_back(savepoint.0);
+        }
         assert!(savepoint.0 <= self.savepoint().0, "the savepoint is not of an earlier state of this transaction");
         if let Some(spilled) = self.overflow.spilled.as_mut().filter(|spilled| savepoint.0 < spilled.count) {
             spilled.roll_back(savepoint.0);
@@ -387,6 +423,7 @@ impl Txn {
                 None => self.writes.remove(&key),
             };
         }
+        self.check_buffer();
     }
 }
 
@@ -459,5 +496,6 @@ impl Txn {
         self.writes.clear();
         self.undo.clear();
         self.reads.get_mut().keys.clear();
+        self.check_buffer();
     }
 }

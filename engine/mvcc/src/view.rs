@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::cell::{RefCell, RefMut};
 use std::sync::atomic::AtomicBool;
 
+use super::checks::reading::ReadCheck;
 use super::cursor::Pairs;
 use super::gap::Gap;
 use super::parallel::{Parallel, StoreWorkers, Team};
@@ -96,6 +97,11 @@ impl<'a, S: Storage> View<'a, S> {
     pub fn interrupted(self, pause: &'a dyn Fn(), cancelled: &'a AtomicBool) -> Self {
         Self { reader: self.reader.interrupted(pause, cancelled), ..self }
     }
+
+    #[inline]
+    fn read_check(&self) -> Option<ReadCheck<'_>> {
+        ReadCheck::begin(self, &self.reader, self.txn, usize::MAX)
+    }
 }
 
 impl<S: Storage> Transaction for View<'_, S> {
@@ -104,6 +110,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {
+        if let Some(check) = self.read_check() {
+            return check.read(key, read);
+        }
         // The transaction's own write tells nothing about the store, so there is no read to validate.
         if let Some(value) = self.txn.own(key) {
             return Ok(value.as_deref().map(Cow::Borrowed));
@@ -116,6 +125,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn read_to(&self, value: &mut Vec<u8>, key: &[u8], read: Read) -> Result<bool, Error> {
+        if let Some(check) = self.read_check() {
+            return check.read_to(value, key, read);
+        }
         if let Some(own) = self.txn.own(key) {
             value.clear();
             value.extend_from_slice(own.as_deref().unwrap_or_default());
@@ -131,6 +143,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
+        if let Some(check) = self.read_check() {
+            return check.read_all(keys, read, take);
+        }
         if self.txn.has_writes() || self.txn.validates(read) || !self.reader.lend_all(keys, take)? {
             return read_each(self, keys, read, take);
         }
@@ -139,6 +154,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {
+        if let Some(check) = self.read_check() {
+            return check.scan(&range, read);
+        }
         self.txn.record_range(&range, read);
         if !self.txn.has_writes() || is_empty_range(&range) {
             return self.reader.scan(&range);
@@ -149,6 +167,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn cursor(&self, range: KeyRange, reverse: bool, read: Read) -> Result<Box<dyn Cursor + '_>, Error> {
+        if let Some(check) = self.read_check() {
+            return check.cursor(&range, reverse, read);
+        }
         // Without own writes in the range, the store can lend its pairs.
         if is_empty_range(&range) || self.txn.spilled().is_none() && self.txn.own_in(&range).next().is_none() {
             self.txn.record_range(&range, read);
@@ -177,6 +198,7 @@ impl<S: Storage> Transaction for View<'_, S> {
 
     fn rely_on(&self, key: &[u8]) -> Result<(), Error> {
         self.txn.record_key(key, Read::Schema);
+        self.txn.note_key_read(key, Read::Schema, None);
         Ok(())
     }
 
@@ -202,6 +224,9 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn exists(&self, key: &[u8]) -> Result<bool, Error> {
+        if let Some(check) = self.read_check() {
+            return check.exists(key);
+        }
         if self.gap.borrow().has(key) {
             probe!("a new key has needed no lookup");
             self.txn.record_existence(key, false);

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::{Answer, Lock, Owner, Table};
+use engine_base::check;
 
 #[derive(Clone)]
 struct Edge {
@@ -31,6 +32,10 @@ impl Table {
             let youngest = (0..cycle.len()).max_by_key(|at| self.waiters[&cycle[*at].waiter].wanted.began);
             cycle.rotate_left(youngest.expect("a cycle has edges"));
             let victim = cycle[0].waiter;
+            if check::is_on() {
+                let waits: Vec<_> = cycle.iter().map(|edge| (edge.waiter, &edge.wanted)).collect();
+                self.check_deadlock(&waits);
+            }
             self.dequeue(victim);
             let cycle = cycle.into_iter().map(|edge| (edge.waiter.session, edge.wanted)).collect();
             self.answers.push((victim, Answer::Deadlock(cycle)));

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::fmt::Debug;
 use std::ops::Bound;
 
 use super::{Key, Lock, Mode};
@@ -76,6 +77,19 @@ impl<O: Copy + Eq> Index<O> {
             let conflicting = owners.iter().filter(|(_, mode)| mode.conflicts_with(lock.mode));
             conflicting.map(|(owner, mode)| (*owner, Lock::new(Key::clone(key), *mode)))
         })
+    }
+}
+
+impl<O: Copy + Ord + Debug> Index<O> {
+    /// A step check: the index has exactly these locks.
+    pub(super) fn check_content(&self, mut expected: Vec<(O, Lock)>) {
+        let mut found = self.listed.clone();
+        for (key, owners) in &self.keys {
+            found.extend(owners.iter().map(|(owner, mode)| (*owner, Lock::new(Key::clone(key), *mode))));
+        }
+        found.sort_unstable();
+        expected.sort_unstable();
+        assert_eq!(found, expected, "an index of locks differs from their lists");
     }
 }
 

@@ -3,6 +3,8 @@
 //! A request waits for the holders of conflicting locks, and for earlier requests that conflict. So a stream of readers
 //! cannot starve a writer. A request gets all its locks at once, so two single statements cannot deadlock.
 
+mod checks;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Answer, Entry, Index, Lock, Owner, Request, Wanted};
@@ -68,6 +70,8 @@ impl Table {
 
     /// Takes a request. Its answer, and those to others that no longer wait, are then in [`Table::answers`].
     pub fn step(&mut self, owner: Owner, request: Request, now_ms: u64) {
+        let is_checked = should_check!("a request leaves the lock table in order", self.check_cost(0));
+        let before = is_checked.then(|| self.before(owner, &request));
         self.steps += 1;
         let mut has_freed = self.dequeue(owner).is_some();
         match request {
@@ -80,6 +84,9 @@ impl Table {
         }
         assert_eq!(self.holders.is_empty(), self.granted.is_empty(), "the index of granted locks follows the holders");
         assert_eq!(self.waiters.is_empty(), self.queued.is_empty(), "the index of wanted locks follows the waiters");
+        if let Some(before) = before {
+            self.check_step(owner, before);
+        }
     }
 
     /// Takes the answers since the last call.
@@ -122,6 +129,7 @@ impl Table {
         let overtakes = if holds_more { self.replace(owner, wanted.keep, Vec::new(), None) } else { false };
         let mut waiter = Waiter { wanted, arrival: self.steps, since_ms, overtakes };
         if let Some(answer) = self.decide(owner, &waiter) {
+            self.check_answer(owner, &waiter, &answer);
             self.answer(owner, waiter.wanted, answer);
             return overtakes;
         }
@@ -218,6 +226,7 @@ impl Table {
         queue.sort_unstable();
         for (_, owner) in queue {
             let Some(answer) = self.decide(owner, &self.waiters[&owner]) else { continue };
+            self.check_answer(owner, &self.waiters[&owner], &answer);
             let wanted = self.dequeue(owner).expect("the owner waits");
             self.answer(owner, wanted, answer);
         }

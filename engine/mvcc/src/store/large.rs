@@ -12,6 +12,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
 use super::Store;
+use crate::checks::shadow::ExpectedCommit;
 use crate::layout::VersionKey;
 use crate::reader::Reader;
 use crate::recent::Recent;
@@ -53,6 +54,16 @@ impl Spills {
         }
         Ok(spills)
     }
+
+    /// A step check: nobody would discard a key space that the store has forgotten.
+    pub fn check_known(&self, storage: &impl Storage, applied: Version) -> Result<(), Error> {
+        for id in Self::find(storage, applied)?.ended {
+            let is_running = self.running.iter().any(|(running, _)| *running == id);
+            assert!(is_running || self.ended.contains(&id), "the writes of {id:?} are never discarded");
+            assert!(id.0 < self.next.0, "{id:?} would be used again");
+        }
+        Ok(())
+    }
 }
 
 fn marker(position: Version) -> Vec<u8> {
@@ -66,6 +77,8 @@ pub struct LargeCommit {
     rest: KeyRange,
     /// How many versions it has written.
     pub written: u64,
+    /// `None` unless step checks are on.
+    expected: Option<Box<ExpectedCommit>>,
 }
 
 /// A spill that is under way. It takes steps of one [`CHUNK`], so that a node can use its store in between, and keeps its lead.
@@ -214,7 +227,7 @@ impl<S: Storage> Store<S> {
         let (id, position) = (spilled.id, self.applied + 1);
         self.storage.apply(Batch { operations: vec![(id.prefix(), Some(marker(position)))] })?;
         self.spills.unfinished = Some((id, id.all()));
-        Ok(LargeCommit { spilled, position, rest: id.all(), written: 0 })
+        Ok(LargeCommit { spilled, position, rest: id.all(), written: 0, expected: txn.expected_commit() })
     }
 
     /// Continues step 2. Returns whether to call this again. After an error, the commit must be dropped.
@@ -225,6 +238,9 @@ impl<S: Storage> Store<S> {
         let mut batch = Batch::default();
         for Use { key, change, .. } in uses {
             let Some(value) = change else { continue };
+            if let Some(expected) = &mut commit.expected {
+                expected.take_write(&key, value.as_deref());
+            }
             batch.set(VersionKey::new(&key, commit.position, value.is_none()).into_bytes(), value.unwrap_or_default());
         }
         let written = batch.operations.len();
@@ -237,6 +253,9 @@ impl<S: Storage> Store<S> {
     /// Step 3.
     #[doc(hidden)]
     pub fn finish_large(&mut self, commit: &LargeCommit, time: Option<Time>) -> Result<Version, Error> {
+        if let Some(expected) = &commit.expected {
+            expected.check_all_taken();
+        }
         let (id, position) = (commit.spilled.id, commit.position);
         let unfinished = self.spills.unfinished.take();
         assert_eq!(unfinished, Some((id, id.all())), "somebody has committed during a large commit");

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound;
 
 use super::{Part, Store};
+use crate::checks::shadow::ExpectedCommit;
 use crate::spill::{Spilled, Use};
 use crate::{Change, Commit, Error, StageId, Txn, Version};
 use engine_storage::{Batch, KeyRange, Storage};
@@ -23,14 +24,17 @@ pub struct Outgoing {
     in_memory: VecDeque<(Vec<u8>, Change)>,
     read_keys: BTreeSet<Vec<u8>>,
     read_ranges: Vec<KeyRange>,
+    /// `None` unless step checks are on.
+    expected: Option<Box<ExpectedCommit>>,
 }
 
 impl Outgoing {
     pub fn new(stage: StageId, txn: Txn) -> Self {
+        let expected = txn.expected_commit();
         let spilled = txn.spilled().map(|spilled| (spilled.clone(), spilled.id.all()));
         let Commit { snapshot, writes, read_keys, read_ranges } = txn.into_commit();
         let (in_memory, read_keys) = (writes.into(), read_keys.into_iter().collect());
-        Self { stage, parts: 0, snapshot, spilled, unfinished: None, in_memory, read_keys, read_ranges }
+        Self { stage, parts: 0, snapshot, spilled, unfinished: None, in_memory, read_keys, read_ranges, expected }
     }
 
     pub fn stage(&self) -> StageId {
@@ -49,6 +53,18 @@ impl Outgoing {
     pub fn into_rest(self) -> Commit {
         let Self { snapshot, read_keys, read_ranges, .. } = self;
         Commit { snapshot, writes: Vec::new(), read_keys: read_keys.into_iter().collect(), read_ranges }
+    }
+
+    /// Takes the writes of the next part, or `None` after the last one.
+    fn check_part(&mut self, writes: Option<&[(Vec<u8>, Change)]>) {
+        let Some(expected) = &mut self.expected else { return };
+        for (key, value) in writes.unwrap_or_default() {
+            expected.take_write(key, value.as_deref());
+        }
+        if writes.is_none() && should_check!("a staged commit has all writes and reads of its transaction") {
+            expected.check_all_taken();
+            expected.check_reads(&self.read_keys, &self.read_ranges);
+        }
     }
 
     fn next_in_memory(&mut self, bytes: usize) -> Option<Vec<(Vec<u8>, Change)>> {
@@ -95,6 +111,7 @@ impl<S: Storage> Store<S> {
         let Outgoing { stage, parts: number, snapshot, .. } = *outgoing;
         let writes = writes.or_else(|| (number == 0).then(Vec::new));
         outgoing.parts += u64::from(writes.is_some());
+        outgoing.check_part(writes.as_deref());
         Ok(writes.map(|writes| Part { stage, number, snapshot, writes }))
     }
 
