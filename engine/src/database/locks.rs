@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use crate::locks::{Answer, Owner, Request, Table};
+use crate::locks::{Answer, Entry, Owner, Request, Table};
 use crate::mvcc::space;
 use engine_base::latch::Latch;
 
@@ -52,6 +52,13 @@ impl Locks {
     /// Whether a single query may have to wait for a table.
     pub fn blocks_queries(&self) -> bool {
         self.is_used() && self.state.read().table.is_contested(&space::ALL_TABLES)
+    }
+
+    /// The locks that a session holds or waits for.
+    pub fn of_session(&self, session: u64) -> Vec<Entry> {
+        let mut entries = self.state.read().table.list(0);
+        entries.retain(|entry| entry.owner == owner(session));
+        entries
     }
 
     /// Sends a request that has no answer. `position` covers the commits of the session.

@@ -19,6 +19,7 @@
 //! commit is durable when it returns, unless [`DatabaseOptions::sync`] is off. Each thread can have sessions of its own, if
 //! the storage can be shared between threads; [`Memory`] and [`BitCask`] on files can.
 
+mod checks;
 mod encrypted;
 mod keys;
 mod locks;

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::checks::check_locks_left;
 use super::locks::Patience;
 use super::notify::has_effects;
 use super::shared::{Shared, SpillGuard};
@@ -181,6 +182,12 @@ impl<S: Storage> Session<S> {
             self.state.adopt_settings();
         }
         self.release(result.is_ok());
+        if (result.is_ok() || !self.in_transaction()) && should_check!("a statement leaves no locks behind", 192) {
+            check_locks_left(&self.shared.locks.of_session(self.number), self.state.txn());
+        }
+        if result.is_ok() && should_check!("the head and the published position follow the store", 128) {
+            self.shared.check_positions();
+        }
         result
     }
 
@@ -273,6 +280,9 @@ impl<S: Storage> Session<S> {
             self.hold.advance(latest);
         }
         self.locker.prepare(txn, prepared.statement(), variables.locking(), latest);
+        if should_check!("an open transaction holds its snapshot") {
+            self.shared.check_snapshot(txn, &self.hold);
+        }
         let result = work(&self.shared, txn, variables);
         if self.spill.is_none() {
             self.spill = self.shared.spill_guard(txn);

@@ -291,11 +291,14 @@ impl<S: Storage> Shared<S> {
     /// the caller must [publish](Shared::publish).
     pub fn commit(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
         self.remove_leftovers()?;
+        let is_checked = should_check!("an embedded database commits only valid transactions", 128);
+        let verdict = if is_checked { txn.validate_shared(&self.store)? } else { Ok(()) };
         let position = if txn.spill_id().is_some() {
             self.commit_large(committing, txn)?
         } else {
             self.commit_small(committing, txn)?
         };
+        assert_eq!(verdict, Ok(()), "position {position} was committed despite a conflict");
         if let Some(era) = committing.next_era.take() {
             return self.begin_era(era).map(|()| position);
         }

@@ -35,6 +35,11 @@ struct Slot(AtomicU64);
 pub(super) struct Hold(Arc<Slot>);
 
 impl Hold {
+    /// The greatest number if none is held.
+    pub fn position(&self) -> Version {
+        self.0.0.load(Ordering::Relaxed)
+    }
+
     /// Moves on from the position that is held.
     pub fn advance(&self, to: Version) {
         assert!(self.0.0.load(Ordering::Relaxed) <= to, "no position up to {to} is held");
