@@ -55,6 +55,7 @@ impl Disk for NodeDisk {
         fn list(dir: &str) -> Result<Vec<String>, Error>;
         fn create_dir(dir: &str) -> Result<(), Error>;
         fn sync_dir(dir: &str) -> Result<(), Error>;
+        fn is_name_synced(path: &str) -> Option<bool>;
         fn free_space() -> Result<Option<u64>, Error>;
         fn salt() -> u32;
         fn can_fall_behind() -> bool;
@@ -79,6 +80,7 @@ impl File for NodeFile {
         fn write_at(data: &[u8], offset: u64) -> Result<(), Error>;
         fn len() -> Result<u64, Error>;
         fn set_len(len: u64) -> Result<(), Error>;
+        fn is_synced() -> Option<bool>;
         fn remains() -> Result<Option<Vec<u8>>, Error>;
         fn read_ahead(offset: u64, len: u64);
         fn write_back();

@@ -53,6 +53,11 @@ pub trait Disk: Clone + 'static {
     fn create_dir(&self, dir: &str) -> Result<(), Error>;
     /// Makes the names in a directory durable, but not the contents of its files. The root is `""`.
     fn sync_dir(&self, dir: &str) -> Result<(), Error>;
+    /// For checks: whether a [`Disk::sync_dir`] has followed each creation, rename and removal of this path. It says nothing
+    /// about the contents, or the name of the parent. `None` if the disk cannot tell. Takes no time, and changes nothing.
+    fn is_name_synced(&self, _path: &str) -> Option<bool> {
+        None
+    }
     /// How many bytes can still be written, if the disk can tell. Others may take them first.
     fn free_space(&self) -> Result<Option<u64>, Error> {
         Ok(None)
@@ -93,6 +98,11 @@ pub trait File {
     fn set_len(&self, len: u64) -> Result<(), Error>;
     /// Makes the contents and the length durable.
     fn sync(&self) -> Result<(), Error>;
+    /// For checks: whether a [`File::sync`] has followed each change of the file, by any handle or process. A device can
+    /// still have lost the data. `None` if the disk cannot tell. Takes no time, and changes nothing.
+    fn is_synced(&self) -> Option<bool> {
+        None
+    }
     /// For the examination of a damaged log: all that is left of the file, if reads can refuse or hide intact parts of it.
     /// Noise stands for what is lost, and zeros may follow the end. Parts can be of other files, so only records whose
     /// checksums tie them to this file count. A file that wraps another one must pass this call on.

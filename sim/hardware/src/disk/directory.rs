@@ -210,6 +210,14 @@ impl Directory {
         Ok(())
     }
 
+    /// Whether no change of this name waits for a sync.
+    pub(super) fn is_synced(&self, name: &str) -> bool {
+        self.journal.iter().all(|change| match change {
+            Change::Create { path, .. } | Change::Remove { path, .. } => path != name,
+            Change::Rename { from, to, .. } => from != name && to != name,
+        })
+    }
+
     /// Chooses which unsynced changes survive, each with a probability of `keep_ppm` in a million. `ordinal` is the
     /// sequence number of the power loss. Returns how many entries and changes are lost. Afterwards,
     /// [`Directory::files`] returns the surviving files.

@@ -151,6 +151,10 @@ impl File for SimFile {
         })
     }
 
+    fn is_synced(&self) -> Option<bool> {
+        self.disk.is_alive().then(|| !self.contents.borrow().is_unsynced())
+    }
+
     fn read_ahead(&self, offset: u64, len: u64) {
         let state = self.disk.state.borrow();
         let end_us = state.now_us().saturating_add(state.options.read_us).saturating_add(state.stall_us);

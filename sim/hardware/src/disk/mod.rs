@@ -261,6 +261,12 @@ impl SimDisk {
         self.state.borrow().counters
     }
 
+    /// Whether the process of this handle still runs. A dead one must not be blamed for what a later one does.
+    fn is_alive(&self) -> bool {
+        let state = self.state.borrow();
+        state.running && state.epoch == self.epoch.get()
+    }
+
     /// Runs one operation of the process that this handle belongs to. `act` gets its sequence number among the
     /// operations of its kind.
     fn operate<T>(
@@ -331,6 +337,10 @@ impl Disk for SimDisk {
             }
             state.names.sync(dir)
         })
+    }
+
+    fn is_name_synced(&self, path: &str) -> Option<bool> {
+        self.is_alive().then(|| self.state.borrow().names.is_synced(path))
     }
 
     fn free_space(&self) -> Result<Option<u64>, Error> {

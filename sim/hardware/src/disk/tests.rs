@@ -50,6 +50,23 @@ fn durable_file(disk: &SimDisk, path: &str, bytes: &[u8]) -> SimFile {
 }
 
 #[test]
+fn a_disk_tells_a_living_process_what_is_synced() {
+    let disk = disk(DiskOptions::default(), 1);
+    let file = durable_file(&disk, "a", b"old");
+    let answers = || [file.is_synced(), disk.is_name_synced("a"), disk.is_name_synced("b")];
+    let operations = disk.counters().operations;
+    assert_eq!(answers(), [Some(true); 3]);
+    assert_eq!(disk.counters().operations, operations);
+    file.write_at(b"new", 0).expect("write");
+    disk.rename("a", "b").expect("rename");
+    assert_eq!(answers(), [Some(false); 3]);
+    disk.sync_dir("").expect("sync directory");
+    assert_eq!(answers(), [Some(false), Some(true), Some(true)]);
+    disk.process_crash();
+    assert_eq!(answers(), [None; 3]);
+}
+
+#[test]
 fn files_read_what_was_written() {
     let disk = disk(DiskOptions::default(), 1);
     let file = disk.open("f").expect("open");

@@ -96,6 +96,14 @@ impl<F: File> File for DeferringFile<F> {
         self.inode.read().real().sync()
     }
 
+    fn is_synced(&self) -> Option<bool> {
+        // The sync may be among the changes that wait.
+        if self.state.read().defers() {
+            return None;
+        }
+        self.inode.read().real().is_synced()
+    }
+
     fn remains(&self) -> Result<Option<Vec<u8>>, Error> {
         let inode = self.inode.read();
         // With changes that wait, the disk has an outdated file.

@@ -245,6 +245,11 @@ impl<D: Disk> Disk for DeferringDisk<D> {
         self.disk.sync_dir(dir)
     }
 
+    fn is_name_synced(&self, path: &str) -> Option<bool> {
+        // The sync may be among the changes that wait.
+        if self.state.read().defers() { None } else { self.disk.is_name_synced(path) }
+    }
+
     fn free_space(&self) -> Result<Option<u64>, Error> {
         if self.is_behind() { Ok(Some(0)) } else { self.disk.free_space() }
     }

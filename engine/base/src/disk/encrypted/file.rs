@@ -342,6 +342,10 @@ impl<F: File> File for EncryptedFile<F> {
         self.file.sync()
     }
 
+    fn is_synced(&self) -> Option<bool> {
+        self.file.is_synced()
+    }
+
     fn remains(&self) -> Result<Option<Vec<u8>>, Error> {
         self.sealed().map_or_else(|| self.file.remains(), |sealed| sealed.remains().map(Some))
     }

@@ -158,6 +158,10 @@ impl<D: Disk> Disk for EncryptedDisk<D> {
         self.disk.sync_dir(dir)
     }
 
+    fn is_name_synced(&self, path: &str) -> Option<bool> {
+        self.disk.is_name_synced(path)
+    }
+
     fn lock(&self, path: &str) -> Result<Self::Lock, Error> {
         self.disk.lock(path)
     }
