@@ -1,12 +1,14 @@
 //! A store whose engine is chosen when it is opened.
 
 use std::fmt;
+use std::ops::Bound;
 
 use super::{
     BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Checkpoint, Cost, EngineName, Entry, Error, Flushing,
     KeyRange, Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status,
     Storage, Survey,
 };
+use crate::checks::{CheckedScan, Model};
 use crate::closed;
 use crate::lsm::is_file_of_lsm;
 use crate::plugin::marked_engine;
@@ -51,45 +53,62 @@ macro_rules! any_storage {
 
         impl<D: Disk> Storage for AnyStorage<D> {
             fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.get(key),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_value(key, found.as_deref());
                 }
+                result
             }
 
             fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
-                match self {
+                CheckedScan::<_, Pair>::new(self.model(), range, |pair| &pair.0, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.scan(range)),)*
-                }
+                })
             }
 
             fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
-                match self {
+                CheckedScan::<_, Vec<u8>>::new(self.model(), range, Vec::as_slice, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.scan_keys(range)),)*
-                }
+                })
             }
 
             fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Entry<'_>, Error>> + '_ {
-                match self {
+                CheckedScan::<_, Entry<'_>>::new(self.model(), range, |entry| &entry.key, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.entries(range)),)*
-                }
+                })
             }
 
             fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.last_up_to(key),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    let found = found.as_ref().map(|entry| &*entry.key);
+                    model.check_first(Bound::Unbounded, Bound::Included(key), true, found);
                 }
+                result
             }
 
             fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.find(key, reverse),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_find(key, reverse, found.as_ref());
                 }
+                result
             }
 
             fn find_range(&self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.find_range(first, last, pairs),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_find(first, false, found.as_ref());
                 }
+                result
             }
 
             fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
@@ -99,27 +118,46 @@ macro_rules! any_storage {
             }
 
             fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.find_last(key),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_find(key, true, found.as_ref());
                 }
+                result
             }
 
             fn find_version(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.find_version(key),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_version(key, found.as_ref().map(|(block, position)| block.key(*position)));
+                    if let Some((block, _)) = found {
+                        model.check_block(block);
+                    }
                 }
+                result
             }
 
             fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.find_equal(prefix),)*
+                };
+                if let (Some(model), Ok(Some(block))) = (self.model(), &result) {
+                    model.check_group(prefix, block);
                 }
+                result
             }
 
             fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
-                match self {
+                let result = match self {
                     $(Self::$Engine(store) => store.last_version(key),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_version(key, found.as_ref().map(|entry| &*entry.key));
                 }
+                result
             }
 
             fn apply(&mut self, batch: Batch) -> Result<(), Error> {
@@ -311,6 +349,17 @@ impl<D: Disk> AnyStorage<D> {
             Self::BTree(_) => Some(Engine::BTree),
             Self::Lsm(_) => Some(Engine::Lsm),
             Self::Plugin(store) => Some(Engine::Plugin(store.engine().name())),
+        }
+    }
+
+    /// What reads are compared with, if step checks are on.
+    #[inline]
+    fn model(&self) -> Option<&Model> {
+        match self {
+            Self::Memory(_) | Self::Plugin(_) => None,
+            Self::BitCask(store) => store.model.as_ref(),
+            Self::BTree(store) => store.model.as_ref(),
+            Self::Lsm(store) => store.model.as_ref(),
         }
     }
 

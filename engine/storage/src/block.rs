@@ -93,6 +93,14 @@ impl Block {
         }
     }
 
+    /// Like [`Block::value`], but `None` instead of a read of the disk.
+    pub(crate) fn value_in_memory(&self, position: usize) -> Option<&[u8]> {
+        match &self.0 {
+            Pairs::Leaf(leaf, values) => values.is_none().then(|| leaf.pair(position).1),
+            Pairs::Pages(pages) => Some(pages.value(position)),
+        }
+    }
+
     /// The number of keys less than `key`.
     pub fn before(&self, key: &[u8]) -> usize {
         match &self.0 {

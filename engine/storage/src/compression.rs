@@ -46,6 +46,9 @@ impl Compression {
                 .expect("the buffer has room for the worst case");
             if LZ4_HEADER + packed <= bytes.len() - bytes.len() / 8 {
                 out.truncate(start + LZ4_HEADER + packed);
+                if should_check!("a compressed frame unpacks to its bytes", bytes.len() / 4) {
+                    assert_eq!(Self::unpack(&out[start..], bytes.len()).ok().as_deref(), Some(bytes));
+                }
                 return;
             }
             out.truncate(start);

@@ -14,6 +14,7 @@ mod any;
 mod bitcask;
 mod block;
 mod btree;
+mod checks;
 #[doc(hidden)]
 pub mod closed;
 mod compression;

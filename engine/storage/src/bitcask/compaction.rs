@@ -12,11 +12,13 @@
 
 use std::ops::Bound;
 
+use super::checks::check_copy;
 use super::format::{FILE_HEADER, FileHeader, OPERATION_HEADER};
 use super::generation::Generation;
 use super::keydir::Entry;
 use super::{BitCask, Error, KEEP_BUFFER, Paths};
 use crate::Storage as _;
+use crate::checks::assert_synced;
 use engine_base::disk::{Disk, File};
 
 knob! {
@@ -61,6 +63,9 @@ fn install<D: Disk>(disk: &D, paths: &Paths, file: &D::File, header: FileHeader)
     file.write_at(&header.encode(), 0)?;
     // Sync before rename, or a crash could leave the name with an incomplete file.
     file.sync()?;
+    if should_check!("a new file of BitCask is synced before it gets its name") {
+        assert_synced(file, &paths.next);
+    }
     Ok(disk.rename(&paths.next, &paths.data)?)
 }
 
@@ -151,6 +156,9 @@ impl<D: Disk> BitCask<D> {
         let Some(Compaction { next, begun_at, .. }) = self.compaction.take() else { return Ok(()) };
         let [old, new] = [&self.current, &next].map(|file| (file.keydir.len(), file.keydir.size()));
         assert_eq!(old, new, "a compaction changes the number or the size of the live pairs");
+        if should_check!("a compaction of BitCask keeps each value") {
+            check_copy(&self.current.keydir, &next.keydir);
+        }
         probe!("a store was compacted");
         let header = FileHeader { generation: next.number, base: next.end };
         install(&self.disk, &self.paths, &next.data.file, header)?;

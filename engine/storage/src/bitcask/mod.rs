@@ -14,6 +14,7 @@
 //! contents of the file are unknown. It has to be opened again. A full disk is no such error: the batch has failed, and the
 //! store stays as it was.
 
+mod checks;
 mod compaction;
 mod data;
 mod format;
@@ -26,6 +27,7 @@ pub(super) mod tests;
 use std::sync::Arc;
 
 use super::{Batch, Block, Engine, Error, Flushing, KeyRange, Pair, Progress, Status, Storage, closed};
+use crate::checks::Model;
 use compaction::Compaction;
 use data::Data;
 use engine_base::disk::{self, Disk, File};
@@ -80,6 +82,10 @@ pub struct BitCask<D: Disk> {
     record: RecordBuffer,
     /// The header of the data file when the store was last opened or closed.
     vouched: FileHeader,
+    /// For step checks: where the last record that found no space was cut off. No sync follows that cut.
+    refused_at: Option<u64>,
+    /// `None` unless step checks are on.
+    pub(crate) model: Option<Model>,
     /// The last field, so that the store stays locked until it has closed its file. A reader may keep that longer.
     _lock: D::Lock,
 }
@@ -170,11 +176,24 @@ impl<D: Disk> BitCask<D> {
         // Before the store is used: its user may rely on everything that was found.
         file.sync()?;
         let data = Arc::new(Data::new(file, paths.data.clone(), end));
+        let model = Model::if_checking(keydir.len());
         let current = Generation { number: generation, data, keydir, end };
         let (compaction, put_off, record) = (None, false, RecordBuffer::new());
         let vouched = FileHeader { generation, base };
-        let mut store =
-            Self { disk, paths, options, current, compaction, put_off, shrinks: None, record, vouched, _lock: lock };
+        let mut store = Self {
+            disk,
+            paths,
+            options,
+            current,
+            compaction,
+            put_off,
+            shrinks: None,
+            record,
+            vouched,
+            refused_at: None,
+            model,
+            _lock: lock,
+        };
         if options.compact_on_open && store.has_garbage(0) {
             match store.compact() {
                 Err(error) if error.is_full() => {}
@@ -203,6 +222,7 @@ impl<D: Disk> BitCask<D> {
         let Generation { number, data, end, .. } = &self.current;
         let header = FileHeader { generation: *number, base: *end };
         if header != self.vouched {
+            self.check_flushed();
             // The header lies in one sector, so a crash leaves the old or the new one.
             let written = data.file.write_at(&header.encode(), 0).and_then(|()| data.file.sync());
             data.or_fail(written.map_err(Error::from))?;
@@ -237,6 +257,9 @@ impl<D: Disk> BitCask<D> {
             result = self.current.append(&mut self.record, batch);
         }
         result?;
+        if let Some(model) = &mut self.model {
+            model.apply(batch);
+        }
         let Some(compaction) = &mut self.compaction else { return Ok(()) };
         let result = compaction.next.append(&mut self.record, batch);
         self.unless_full(result)
@@ -308,8 +331,10 @@ impl<D: Disk> Storage for BitCask<D> {
         if batch.is_empty() {
             return Ok(());
         }
+        self.check_before_batch();
         let result = self.append(&batch);
         if result.as_ref().is_err_and(Error::is_full) {
+            self.refused_at = Some(self.current.end);
             return result;
         }
         // If only the compaction fails, the batch is applied nevertheless; the store then has to be opened again.
@@ -349,7 +374,7 @@ impl<D: Disk> Storage for BitCask<D> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.current.data.sync(self.current.end)
+        self.current.data.sync(self.current.end).inspect(|()| self.check_flushed())
     }
 
     fn flushing(&self) -> Option<Flushing> {
@@ -368,6 +393,7 @@ impl<D: Disk> Storage for BitCask<D> {
             return Ok(());
         }
         self.vouch()?;
+        self.check_flushed();
         let marked = closed::mark(&self.disk, &self.paths.dir, &Engine::BitCask.to_string());
         self.current.data.or_fail(marked.map_err(Error::from))
     }

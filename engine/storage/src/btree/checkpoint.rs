@@ -98,6 +98,7 @@ impl<D: Disk> Pages<D> {
         // The failed sync of an earlier process may have dropped the zeros by which the file grew.
         self.write(closed.pages - 1)?;
         self.file.sync()?;
+        self.log.check_flushed();
         self.file.note_closed(closed)
     }
 

@@ -83,6 +83,9 @@ impl<D: Disk> Pages<D> {
             pages.insert(number, page.clone());
         }
         probe!("dirty pages are written before the pool replaces them");
+        for page in pages.values() {
+            self.log.check_ahead_of(page.lsn());
+        }
         let writing = unless_full(self.file.write_behind(&pages))?;
         self.cleaner.round = writing.map(|writing| Round { pages, writing });
         Ok(())

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::checks::assert_synced;
 use engine_base::disk::{Disk, Error, File};
 
 pub(super) const DATA: &str = "data";
@@ -70,6 +71,9 @@ impl<D: Disk> Directory<D> {
         file.set_len(0)?;
         file.write_at(contents, 0)?;
         file.sync()?;
+        if should_check!("a new file of a B+ tree is synced before it gets its name") {
+            assert_synced(&file, name);
+        }
         self.rename(NEXT, name)?;
         // The handle knows the file by its old name, which would appear in errors.
         self.open(name)

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use super::page::{Kind, Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::Error;
+use crate::checks::assert_synced;
 use crate::closed::REMEDY;
 use engine_base::disk::{self, File, Writing};
 use engine_base::latch::Latch;
@@ -120,8 +121,10 @@ impl<F: File> DataFile<F> {
     pub fn note_closed(&self, closed: Closed) -> Result<(), Error> {
         assert!(closed.log_end >= self.closed().log_end, "the log of a store only grows");
         assert!(closed.pages <= self.len(), "the file grows before a page is used");
+        self.check_synced();
         self.file.write_at(&closed.encode(), FILE_HEADER as u64)?;
         self.sync()?;
+        self.check_synced();
         *self.closed.write() = closed;
         Ok(())
     }
@@ -246,6 +249,13 @@ impl<F: File> DataFile<F> {
         self.file.sync()?;
         self.has_unsynced_pages.store(false, Relaxed);
         Ok(())
+    }
+
+    /// The step check that all writes are durable.
+    pub fn check_synced(&self) {
+        if should_check!("pages are synced before a checkpoint or a header vouches for them") {
+            assert_synced(&self.file, &self.path);
+        }
     }
 
     pub fn has_unsynced_pages(&self) -> bool {

@@ -32,6 +32,7 @@ mod balance;
 mod bulk;
 mod chain;
 mod checkpoint;
+mod checks;
 mod cleaner;
 mod directory;
 mod file;
@@ -86,6 +87,7 @@ use super::{
     Batch, Block, Checkpoint, Compression, Cost, Engine, Entry, Error, Flushing, KeyRange, Pair, Progress, Status,
     Storage,
 };
+use crate::checks::{Model, assert_path_synced};
 use crate::closed::{self, REMEDY};
 use crate::health::{Health, is_full};
 use engine_base::disk::{self, Disk, ErrorKind, File as _};
@@ -148,6 +150,8 @@ pub struct BTree<D: Disk> {
     has_groups: bool,
     /// Whether the hash index may still lack older groups.
     is_filling_hash: bool,
+    /// `None` unless step checks are on.
+    pub(crate) model: Option<Model>,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -198,6 +202,10 @@ impl<D: Disk> BTree<D> {
         let file = Arc::new(DataFile::open(directory.open(DATA)?, &directory.file(DATA))?);
         let health = Arc::new(Health::new(directory.file(DATA)));
         let (log, analysis) = Log::open(directory.clone(), &file, Arc::clone(&health))?;
+        if should_check!("a B+ tree recovers from durable files") {
+            assert_path_synced(directory.disk(), &directory.file(DATA));
+            log.check_flushed();
+        }
         let capacity = (options.memory / file.page_size()).max(MIN_POOL);
         let mut pages = Pages::new(Arc::clone(&file), log, Pool::new(options.replacement, capacity), capacity);
         pages.log.compression = options.compression;
@@ -209,6 +217,7 @@ impl<D: Disk> BTree<D> {
         let has_groups = pages.has_groups()?;
         let page_size = pages.page_size() as u64;
         Ok(Self {
+            model: Model::if_checking(status.keys),
             pages: Latch::new(pages),
             file,
             health,
@@ -521,6 +530,10 @@ impl<D: Disk> Storage for BTree<D> {
             return Ok(());
         }
         self.status = self.commit(|pages| run(pages, &batch))?;
+        if let Some(model) = &mut self.model {
+            model.apply(&batch);
+        }
+        self.check_step()?;
         // If this fails, the batch is applied nevertheless; the store then has to be opened again.
         self.fill_hash(batch.operations.len())?;
         self.checkpoint(self.options.log_bytes)
@@ -554,6 +567,7 @@ impl<D: Disk> Storage for BTree<D> {
             let progress = pages.shrink_step(affordable.clamp(1, SHRINK_PAGES.get() as u64) as usize)?;
             Ok((progress, status(pages)?))
         })?;
+        self.check_step()?;
         // The next steps need the space of the log.
         self.checkpoint(self.options.log_bytes.min(self.disk().free_space()?.map_or(u64::MAX, |free| free / 4)))?;
         if progress != Progress::Done && self.pages.read().shrink.is_none() {
@@ -564,7 +578,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.latched(|pages| pages.log.sync())
+        self.latched(|pages| pages.log.sync().inspect(|()| pages.log.check_flushed()))
     }
 
     /// Writes all pages to the data file, so that the log is short when the store is opened again. Notes the lengths of both.

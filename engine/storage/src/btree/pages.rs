@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::checkpoint::Checkpoint;
+use super::checks::Shadow;
 use super::cleaner::Cleaner;
 use super::file::DataFile;
 use super::log::{Builder, Change, Kind, Log, Record};
@@ -24,6 +25,7 @@ use super::read_ahead::Streak;
 use super::shrink::{Shrink, Tail};
 use super::value::Placement;
 use crate::Error;
+use engine_base::check;
 use engine_base::disk::{self, Disk};
 
 knob! {
@@ -69,6 +71,8 @@ pub(super) struct Pages<D: Disk> {
     pub placement: Placement,
     /// The first page of the hash index, as the counters have it. 0 if there is none.
     pub hash_header: PageNo,
+    /// `None` unless step checks are on.
+    pub shadow: Option<Shadow>,
 }
 
 impl<D: Disk> Pages<D> {
@@ -91,6 +95,7 @@ impl<D: Disk> Pages<D> {
             tail: None,
             placement: Placement::default(),
             hash_header: 0,
+            shadow: check::is_on().then(Shadow::default),
         }
     }
 
@@ -215,6 +220,7 @@ impl<D: Disk> Pages<D> {
             self.log.force(page.lsn())?;
             assert!(!self.before.contains_key(&number), "page {number} is written with changes that no record has");
             assert!(self.log.is_durable(page.lsn()), "page {number} is written before the log of its last change");
+            self.log.check_ahead_of(page.lsn());
             self.file.write(number, page)?;
             self.written.insert(number, page.version());
             self.pool.clean(number);
@@ -250,11 +256,19 @@ impl<D: Disk> Pages<D> {
         if before.is_empty() && (kind == Kind::Change || self.open == 0) {
             return Ok(None);
         }
+        if let Some(shadow) = &self.shadow
+            && should_check!("a record redoes and undoes the changes of its pages")
+        {
+            shadow.check_record(record, kind, log.start(), before, pool);
+        }
         let lsn = log.append(record, kind)?;
         self.checkpoint.changed += before.len();
         for (number, before) in std::mem::take(before) {
             assert!(before.lsn() < lsn, "the LSN of page {number} goes back, so a recovery would skip this change");
             pool.mark_dirty(number, lsn);
+            if let Some(shadow) = &mut self.shadow {
+                shadow.note_logged(number, pool);
+            }
         }
         Ok(Some(lsn))
     }

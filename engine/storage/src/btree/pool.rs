@@ -180,6 +180,18 @@ impl Pool {
         self.policy.admit(number);
     }
 
+    /// A step check, for a moment without readers. The log begins at `first`.
+    pub fn check_frames(&self, first: Lsn) {
+        for &(lsn, number) in &self.dirty {
+            let frame = &self.frames[&number];
+            assert_eq!(frame.dirty, Some(lsn), "the first unwritten change of page {number}");
+            assert_eq!(frame.place, Place::Policy, "the place of the dirty page {number}");
+            assert!(lsn >= first, "page {number} is dirty since {lsn}, but the log begins at {first}");
+        }
+        let dirty = self.frames.values().filter(|frame| frame.dirty.is_some()).count();
+        assert_eq!(self.dirty.len(), dirty, "a checkpoint would miss dirty pages");
+    }
+
     /// Removes a page, which must be clean.
     pub fn remove(&mut self, number: PageNo) -> Page {
         let Frame { page, dirty, place } = self.frames.remove(&number).expect("a page leaves the pool once");

@@ -145,6 +145,7 @@ impl<'a, D: Disk> Reader<'a, D> {
             written.insert(victim, page.version());
             pool.clean(victim);
             pool.traffic.eviction_writes += 1;
+            self.pages().log.check_ahead_of(page.lsn());
         } else {
             pool.stay(victim);
         }

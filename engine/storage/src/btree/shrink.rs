@@ -60,6 +60,18 @@ pub(super) struct Tail {
 }
 
 impl Tail {
+    /// The step check that the list of free pages has this order.
+    pub fn check(self, free: &[PageNo]) {
+        let length = free.iter().position(|&number| number == self.last_before).map_or(0, |last| last + 1);
+        let (before, rest) = free.split_at(length);
+        let behind = &rest[..self.behind as usize];
+        let end = self.end;
+        assert_eq!(before.last().copied().unwrap_or(0), self.last_before, "the last free page before {end}");
+        assert_eq!(behind.last().copied().unwrap_or(0), self.last_behind, "the last free page behind {end}");
+        assert!(before.iter().all(|&number| number < end), "not all of {before:?} are before {end}");
+        assert!(behind.iter().all(|&number| number >= end), "not all of {behind:?} are behind {end}");
+    }
+
     /// Notes that the first page has left the list.
     pub fn take(&mut self, number: PageNo) {
         if number == self.last_before {

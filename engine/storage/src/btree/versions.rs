@@ -57,6 +57,7 @@ impl<D: Disk> Pages<D> {
     /// Stores the versions of all pages that were written, which must be durable.
     pub fn note_versions(&mut self) -> Result<(), Error> {
         assert!(!self.file.has_unsynced_pages(), "a checkpoint ends before the pages that it wrote are durable");
+        self.file.check_synced();
         let written = self.written.clone();
         let result = self.set_versions(&written).and_then(|()| self.commit());
         if let Err(error) = result {

@@ -10,8 +10,10 @@
 //! Each checksum in a log or table covers the file's [`FileId`] and the offset. For example, if the disk puts a block of
 //! `table.7` into `table.9`, or shows a block of a removed `table.9` there, the checksum does not match.
 
+use super::checks::Shadow;
 use super::handle::Places;
 use crate::{Engine, Error, closed};
+use engine_base::check;
 use engine_base::disk::{self, Disk, ErrorKind, File, READ_TRIES};
 
 pub(super) const MANIFEST: &str = "manifest";
@@ -72,6 +74,8 @@ pub(super) struct Directory<D> {
     /// The bytes written since the store was opened.
     pub written: u64,
     pub places: Places,
+    /// `None` unless step checks are on.
+    pub shadow: Option<Shadow>,
 }
 
 impl<D: Disk> Directory<D> {
@@ -79,7 +83,14 @@ impl<D: Disk> Directory<D> {
     /// the manifest that it sees, so no crash may bring an older one back.
     pub fn enter(disk: D, path: &str) -> Result<(Self, D::Lock), Error> {
         disk.create_dir(path)?;
-        let directory = Self { disk, path: path.to_owned(), next_number: 1, written: 0, places: Places::default() };
+        let directory = Self {
+            disk,
+            path: path.to_owned(),
+            next_number: 1,
+            written: 0,
+            places: Places::default(),
+            shadow: check::is_on().then(Shadow::default),
+        };
         let lock = directory.disk.lock(&directory.path(LOCK))?;
         directory.sync()?;
         let mut above = path;
@@ -124,6 +135,9 @@ impl<D: Disk> Directory<D> {
     }
 
     pub fn remove(&self, name: &str) -> Result<(), Error> {
+        if should_check!("no durable manifest names a file that is removed") {
+            self.check_removal(name);
+        }
         self.disk.remove(&self.path(name)).map_err(fatal)
     }
 

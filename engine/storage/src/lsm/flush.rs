@@ -100,6 +100,7 @@ impl<D: Disk> Lsm<D> {
         let mut wal = Wal::create(&mut self.directory, self.options.compression)?;
         let mut write = || {
             wal.begin_with(&mut self.directory, &entries)?;
+            wal.check_flushed();
             Manifest::of(in_tables, wal.id, &levels).write(&mut self.directory)
         };
         let result = write();

@@ -54,8 +54,11 @@ impl Manifest {
         }
         // Names become durable in any order, and the manifest must not get ahead of the files that it names.
         directory.sync()?;
+        if should_check!("a manifest and its names are synced before it counts") {
+            directory.check_new_manifest(self, &file);
+        }
         match directory.rename(NEW_MANIFEST, MANIFEST) {
-            Ok(()) => directory.sync(),
+            Ok(()) => directory.sync().inspect(|()| directory.note_manifest(self)),
             Err(error) if error.kind == ErrorKind::NoSpace && directory.has(NEW_MANIFEST)? => {
                 directory.remove(NEW_MANIFEST)?;
                 Err(error.into())

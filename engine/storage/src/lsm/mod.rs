@@ -20,6 +20,7 @@
 //! error: the batch has failed, or the flush or compaction is put off, and the store stays as it was.
 
 mod cache;
+mod checks;
 mod compaction;
 mod count;
 mod directory;
@@ -49,6 +50,7 @@ use serde::Serialize;
 use super::bitcask::check_size;
 use super::health::Health;
 use super::{Batch, Block, Checkpoint, Compression, Entry, Error, Flushing, KeyRange, Pair, Progress, Status, Storage};
+use crate::checks::Model;
 use compaction::{Job, Shrink, fits};
 use count::Live;
 pub(super) use directory::is_file_of_lsm;
@@ -139,6 +141,8 @@ pub struct Lsm<D: Disk> {
     /// Buffers for the entries of a batch, and for their record.
     entries: Vec<u8>,
     record: Vec<u8>,
+    /// `None` unless step checks are on.
+    pub(crate) model: Option<Model>,
     /// The last field, so that the store stays locked until it has closed its files.
     _lock: D::Lock,
 }
@@ -191,7 +195,7 @@ impl<D: Disk> Lsm<D> {
 
     fn change<T>(&mut self, change: impl FnOnce(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
         self.health.check()?;
-        change(self).inspect_err(|error| self.fail(error))
+        change(self).and_then(|done| self.check_step().map(|()| done)).inspect_err(|error| self.fail(error))
     }
 
     #[cold]
@@ -242,6 +246,9 @@ impl<D: Disk> Lsm<D> {
         }
         let is_valid = self.tree.apply(&self.entries)?;
         assert!(is_valid, "entries decode as they were encoded");
+        if let Some(model) = &mut self.model {
+            model.apply(batch);
+        }
         self.logged += bytes;
         for buffer in [&mut self.entries, &mut self.record] {
             buffer.clear();
@@ -310,7 +317,7 @@ impl<D: Disk> Storage for Lsm<D> {
     }
 
     fn flush(&mut self) -> Result<(), Error> {
-        self.wal.syncing(&self.health)()
+        self.wal.syncing(&self.health)().inspect(|()| self.wal.check_flushed())
     }
 
     fn flushing(&self) -> Option<Flushing> {

@@ -24,6 +24,7 @@ use super::tree::Tree;
 use super::wal::Wal;
 use super::{Lsm, LsmOptions};
 use crate::Error;
+use crate::checks::Model;
 use crate::health::Health;
 use engine_base::disk::{Disk, File};
 
@@ -36,6 +37,7 @@ pub(super) fn recover<D: Disk>(
         create(&mut directory, options)?;
     }
     let (manifest, names) = (Manifest::read(&directory)?, directory.names()?);
+    directory.note_manifest(&manifest);
     let levels = open_tables(&directory, &manifest)?;
     if directory.has(DAMAGE)? {
         levels.tables().try_for_each(|table| table.check())?;
@@ -49,7 +51,9 @@ pub(super) fn recover<D: Disk>(
     let tables = tree.levels.tables().map(|table| table.extent.id.name(TABLE));
     remove_others(&directory, &names, &tables.chain([wal.id.name(WAL)]).collect())?;
     directory.next_number = 1 + tree.levels.tables().map(|table| table.number()).fold(wal.id.number, u64::max);
+    wal.check_flushed();
     Ok(Lsm {
+        model: Model::if_checking(tree.live.keys()),
         health: Arc::new(Health::new(directory.path(MANIFEST))),
         directory,
         options,

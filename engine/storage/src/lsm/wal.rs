@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::directory::{Directory, FileId, WAL, corrupt, fatal, open_listed};
 use super::packer::Packer;
+use crate::checks::assert_synced;
 use crate::health::Health;
 use crate::syncs::Syncs;
 use crate::{Compression, Error};
@@ -141,6 +142,9 @@ impl<F: File> Wal<F> {
             if header.synced > end as u64 || !replay(&entries)? {
                 return Err(invalid());
             }
+            if let Some(shadow) = &mut directory.shadow {
+                shadow.note_record(id.number, &entries);
+            }
             is_vouched_for = entries.is_empty();
             (end, synced) = (end + HEADER + content.len(), synced.max(header.synced as usize));
         }
@@ -172,6 +176,7 @@ impl<F: File> Wal<F> {
         entries: &[u8],
         record: &mut Vec<u8>,
     ) -> Result<(), Error> {
+        self.check_synced();
         // An encrypted file takes its id from its first sector. If a power loss could leave an old block there, other old
         // blocks of the same removed file would pass for this log's own writes that have gone astray.
         if self.end == 0 && !entries.is_empty() {
@@ -207,7 +212,29 @@ impl<F: File> Wal<F> {
             Err(error) if error.is_full() => file.set_len(self.end).map_err(fatal).and_then(|()| self.shared.sync())?,
             Err(_) => {}
         }
+        if result.is_ok()
+            && let Some(shadow) = &mut directory.shadow
+        {
+            shadow.note_record(self.id.number, entries);
+        }
         result
+    }
+
+    /// A flush runs beside the writer, so only the writer can compare its result with the disk.
+    fn check_synced(&self) {
+        if should_check!("the disk has synced what the log of an LSM tree calls durable")
+            && self.shared.synced.load(Ordering::Acquire) >= self.end
+        {
+            assert_synced(&self.shared.file, "the log of an LSM tree");
+        }
+    }
+
+    /// The step check that all records are durable.
+    pub fn check_flushed(&self) {
+        if should_check!("a flush of an LSM tree covers all records") {
+            assert_eq!(self.shared.synced.load(Ordering::Acquire), self.end, "a flush has left records out");
+            self.check_synced();
+        }
     }
 
     /// Returns a function that makes the records so far durable.

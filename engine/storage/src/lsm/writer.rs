@@ -19,6 +19,7 @@ use super::handle::Handle;
 use super::index::Index;
 use super::packer::Packer;
 use super::table::{Extent, Summary, Table};
+use crate::checks::assert_synced;
 use crate::{Compression, Error};
 use engine_base::disk::{Disk, File};
 
@@ -96,6 +97,9 @@ impl<D: Disk> Writer<D> {
             self.draft.insert(Draft { id, file, written: 0, entries: 0, tombstones: 0, first, index, last_stem: None })
         };
         assert!(self.block.is_empty() || self.block[self.last.clone()] < *key, "keys ascend");
+        if let Some(shadow) = &mut directory.shadow {
+            shadow.note_entry(draft.id.number, key, tagged);
+        }
         draft.entries += 1;
         draft.tombstones += u64::from(untag(tagged).is_none());
         let Hashes { stem, whole } = Hashes::of(key);
@@ -147,6 +151,12 @@ impl<D: Disk> Writer<D> {
         self.chunk.clear();
         self.hashes.clear();
         let (extent, path) = (Extent { id: draft.id, summary: start, bytes }, directory.path(&draft.id.name(TABLE)));
+        if let Some(shadow) = &directory.shadow
+            && should_check!("a new table is synced, and its summary is true")
+        {
+            assert_synced(&draft.file, &path);
+            shadow.check_summary(draft.id.number, &summary);
+        }
         self.tables.push(Arc::new(Table { extent, summary, handle: Handle::new(directory, draft.file), path }));
         Ok(())
     }

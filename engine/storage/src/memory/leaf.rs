@@ -84,6 +84,11 @@ impl Leaf {
     /// A number that a reader derives from the keys. It is kept until they change.
     #[inline]
     pub fn noted(&self, derive: impl FnOnce() -> u64) -> u64 {
+        if should_check!("the note of a leaf is that of its present keys", 8 * self.len()) {
+            let derived = derive();
+            assert_eq!(*self.note.get_or_init(|| derived), derived, "the note of a leaf is stale");
+            return derived;
+        }
         *self.note.get_or_init(derive)
     }
 
@@ -335,6 +340,7 @@ impl Leaf {
         let right = self.part(from, self.len(), room);
         let cut = self.slots[from];
         self.slots.truncate(from);
+        self.note.take();
         self.live -= right.live;
         // If only the last pair moved, cutting its bytes saves a copy of the rest.
         if cut.end() == self.bytes.len() && right.len() == 1 {

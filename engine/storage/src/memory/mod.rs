@@ -5,6 +5,7 @@
 //!
 //! Readers can keep a leaf. A batch that changes it then changes a copy, and the reader's one stays as it was.
 
+mod checks;
 mod index;
 mod leaf;
 
@@ -98,6 +99,12 @@ impl Memory {
         }
         let before = old.map_or(0, |old| key.len() + old);
         self.size = self.size + (key.len() + value.len()) as u64 - before as u64;
+        if should_check!(
+            "the index and the counters of a store in memory agree with its leaves",
+            32 * self.keys as usize
+        ) {
+            self.check_leaves();
+        }
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) {

@@ -39,7 +39,7 @@ pub fn rotate_key(disk: &impl Disk, old: &EncryptionKey, new: &EncryptionKey, en
     // A wrong key must not even create the file of the lock.
     data_key()?;
     let _lock = disk.lock(LOCK)?;
-    write(disk, &envelope::seal(&data_key()?, new, entropy))
+    write(disk, &envelope::seal(&data_key()?, new, entropy)).inspect(|()| check_name(disk))
 }
 
 pub(super) fn refusal(error: KeyError) -> Error {
@@ -62,7 +62,14 @@ pub(super) fn open_or_create(disk: &impl Disk, key: &EncryptionKey, entropy: &En
     let data_key = read(disk, key)?;
     // An earlier process may have ended between its rename and its sync. No data may be durable without this file.
     disk.sync_dir("")?;
+    check_name(disk);
     Ok(data_key)
+}
+
+fn check_name(disk: &impl Disk) {
+    if should_check!("the name of a sealed data key is synced before the key is used") {
+        assert_ne!(disk.is_name_synced(FILE), Some(false), "a power loss could take the file of the data key");
+    }
 }
 
 fn read(disk: &impl Disk, key: &EncryptionKey) -> Result<EncryptionKey, Error> {
@@ -91,6 +98,9 @@ fn write(disk: &impl Disk, envelope: &[u8]) -> Result<(), Error> {
     file.set_len(0)?;
     file.write_at(&content, 0)?;
     file.sync()?;
+    if should_check!("a sealed data key is synced before it gets its name") {
+        assert_ne!(file.is_synced(), Some(false), "a power loss could tear the only copy of the data key");
+    }
     disk.rename(UNFINISHED, FILE)?;
     disk.sync_dir("")
 }

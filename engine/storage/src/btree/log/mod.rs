@@ -6,6 +6,7 @@
 //! A failed write for lack of space leaves nothing behind. While a transaction is open whose pages may be in the data file
 //! already, the log keeps enough space to undo it. Otherwise a full disk could leave half a transaction.
 
+mod checks;
 mod format;
 mod record;
 mod segment;
@@ -47,6 +48,8 @@ pub(super) struct Log<D: Disk> {
     end: Lsn,
     /// The file has space for records up to this LSN.
     reserved: Lsn,
+    /// For step checks: the end of the log when zeros were last written behind it. They need no sync.
+    extended_at: Lsn,
     /// How many bytes it may take to undo the open transaction.
     debt: u64,
     /// The free space of the disk, and the end of the log when that was checked.
@@ -115,6 +118,7 @@ impl<D: Disk> Log<D> {
             old,
             end,
             reserved: end,
+            extended_at: 0,
             debt: 0,
             space: (None, 0),
             compression: Compression::None,
@@ -187,6 +191,7 @@ impl<D: Disk> Log<D> {
 
     /// Appends a record, and returns its LSN.
     pub fn append(&mut self, record: &mut Builder, kind: Kind) -> Result<Lsn, Error> {
+        self.check_synced();
         // The patches of a compensation are those that undo, but it may take two records instead of one. They may not
         // shrink as this record does, so they count with their full length.
         let undo = if kind == Kind::Change { 2 * record.len() as u64 } else { 0 };
@@ -216,6 +221,7 @@ impl<D: Disk> Log<D> {
         let (free, since) = self.space;
         let is_ample = free.is_some_and(|free| free > AMPLE + 4 * (end - since));
         if !is_ample && self.reserved.max(self.end) < end {
+            self.extended_at = self.end;
             self.current.extend(self.reserved.max(self.end), end)?;
             self.reserved = end;
         }
@@ -266,6 +272,7 @@ impl<D: Disk> Log<D> {
     fn begin_in(&mut self, format: Format) -> Result<(), Error> {
         assert!(self.old.is_none() && self.debt == 0, "a checkpoint begins between transactions");
         self.sync()?;
+        self.check_flushed();
         let next = Segment::create(&self.directory, self.current.number + 1, self.end, format)?;
         self.old = Some(std::mem::replace(&mut self.current, Arc::new(next)));
         self.reserved = self.end;
@@ -274,6 +281,7 @@ impl<D: Disk> Log<D> {
 
     /// Lets the old log, if there is one, tell of the current one. A recovery repeats this, because a crash may have come first.
     pub fn link_old(&self) -> Result<(), Error> {
+        self.check_synced();
         self.old.as_ref().map_or(Ok(()), |old| old.mark_continued(self.current.start))
     }
 
@@ -283,6 +291,7 @@ impl<D: Disk> Log<D> {
         record.begin(Kind::Checkpoint, 0, 0);
         self.append(record, Kind::Checkpoint)?;
         self.sync()?;
+        self.check_flushed();
         self.directory.remove(&Directory::<D>::log(old))?;
         self.old = None;
         Ok(())

@@ -152,6 +152,12 @@ impl Builder {
         put(&mut self.bytes, start + 9, (undo as u32).to_be_bytes());
     }
 
+    /// The changes of a record that is not packed yet.
+    pub fn changes(&self) -> impl Iterator<Item = Change<'_>> {
+        let mut rest = &self.bytes[RECORD_HEADER + HEAD..];
+        std::iter::from_fn(move || split_change(&mut rest))
+    }
+
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }

@@ -25,8 +25,8 @@ knob! {
 const SECTOR: usize = 512;
 
 pub(super) struct Segment<F> {
-    file: F,
-    path: String,
+    pub file: F,
+    pub path: String,
     pub number: u64,
     /// The LSN of the first record.
     pub start: Lsn,
