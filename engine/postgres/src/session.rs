@@ -363,7 +363,8 @@ impl Session {
     pub async fn reset(&mut self) -> Result<(), Failure> {
         self.control("RESET SESSION AUTHORIZATION").await?;
         self.control("RESET ALL").await?;
-        if self.inbox.is_listening() {
+        // A LISTEN of the open batch takes effect only with its commit below.
+        if self.inbox.is_listening() || self.status() != Status::Idle {
             self.control("UNLISTEN *").await?;
         }
         if self.may_have_temporary_tables {

@@ -69,6 +69,8 @@ fn discard_all_ends_the_listening() {
         assert_eq!(listener.client.query_one(channels, &[]).await.unwrap().get::<_, i64>(0), 1);
         listener.run("DISCARD ALL").await;
         assert_eq!(listener.client.query_one(channels, &[]).await.unwrap().get::<_, i64>(0), 0);
+        listener.run("LISTEN a; DISCARD ALL").await;
+        assert_eq!(listener.client.query_one(channels, &[]).await.unwrap().get::<_, i64>(0), 0);
         listener.run("LISTEN b; NOTIFY a; NOTIFY b").await;
         assert_eq!(listener.next().await.channel(), "b");
     });
