@@ -29,7 +29,7 @@ impl<D: Disk> BitCask<D> {
     fn check_synced(&self) {
         assert_path_synced(&self.disk, &self.paths.data);
         let end = self.current.end;
-        if self.current.data.synced() >= end && self.refused_at != Some(end) {
+        if self.current.data.synced() >= end {
             assert_synced(&self.current.data.file, &self.paths.data);
         }
     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use super::keydir::Entry;
 use crate::Error;
 use crate::block::Values;
+use crate::syncs::Syncs;
 use engine_base::disk::{self, ErrorKind, File};
 
 knob! {
@@ -18,6 +19,7 @@ pub(super) struct Data<F> {
     path: String,
     /// The length that is known to be durable.
     synced: AtomicU64,
+    syncs: Syncs,
     /// The first error, after which the store refuses all use. All generations share it.
     failure: Arc<OnceLock<Error>>,
 }
@@ -25,13 +27,13 @@ pub(super) struct Data<F> {
 impl<F: File> Data<F> {
     /// The file of a store that opens.
     pub fn new(file: F, path: String, synced: u64) -> Self {
-        Self { file, path, synced: AtomicU64::new(synced), failure: Arc::default() }
+        Self { file, path, synced: AtomicU64::new(synced), syncs: Syncs::default(), failure: Arc::default() }
     }
 
     /// The file that is to replace this one.
     pub fn next(&self, file: F) -> Self {
         let (path, failure) = (self.path.clone(), Arc::clone(&self.failure));
-        Self { file, path, synced: AtomicU64::new(0), failure }
+        Self { file, path, synced: AtomicU64::new(0), syncs: Syncs::default(), failure }
     }
 
     /// Fails if an earlier error has ended the use of this store.
@@ -58,10 +60,14 @@ impl<F: File> Data<F> {
     pub fn sync(&self, end: u64) -> Result<(), Error> {
         self.check()?;
         if self.synced() < end {
-            self.or_fail(self.file.sync().map_err(Error::from))?;
+            self.sync_file()?;
             self.note_synced(end);
         }
         Ok(())
+    }
+
+    pub fn sync_file(&self) -> Result<(), Error> {
+        self.or_fail(self.syncs.run(|| self.file.sync()).map_err(Error::from))
     }
 
     /// Notes that the first `end` bytes are durable.

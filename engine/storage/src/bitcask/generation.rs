@@ -30,8 +30,9 @@ impl<F: File> Generation<F> {
         let bytes = record.seal(self.number, self.end, synced);
         if let Err(error) = self.data.file.write_at(bytes, self.end) {
             if error.kind == ErrorKind::NoSpace {
-                // A part may have been written, and takes the last space.
+                // The part that was written must go for good. If the missing bytes are zeros, a crash could complete it.
                 self.data.file.set_len(self.end)?;
+                self.data.sync_file()?;
             }
             return Err(error.into());
         }

@@ -82,8 +82,6 @@ pub struct BitCask<D: Disk> {
     record: RecordBuffer,
     /// The header of the data file when the store was last opened or closed.
     vouched: FileHeader,
-    /// For step checks: where the last record that found no space was cut off. No sync follows that cut.
-    refused_at: Option<u64>,
     /// `None` unless step checks are on.
     pub(crate) model: Option<Model>,
     /// The last field, so that the store stays locked until it has closed its file. A reader may keep that longer.
@@ -190,7 +188,7 @@ impl<D: Disk> BitCask<D> {
             shrinks: None,
             record,
             vouched,
-            refused_at: None,
+
             model,
             _lock: lock,
         };
@@ -334,7 +332,6 @@ impl<D: Disk> Storage for BitCask<D> {
         self.check_before_batch();
         let result = self.append(&batch);
         if result.as_ref().is_err_and(Error::is_full) {
-            self.refused_at = Some(self.current.end);
             return result;
         }
         // If only the compaction fails, the batch is applied nevertheless; the store then has to be opened again.
