@@ -9,6 +9,11 @@ pub trait Observer<D: Disk> {
     /// The node has recovered from its disk, and has had no turn yet.
     fn opened(&mut self, _node: &HostNode<D>) {}
 
+    /// Whether the work on the store, such as a compaction, stands still in this turn.
+    fn holds_chores(&mut self) -> bool {
+        false
+    }
+
     /// The node has taken the inputs of a turn, and is about to write.
     fn before_sync(&mut self, _node: &HostNode<D>) {}
 

@@ -32,6 +32,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
     }
 
+    /// For a simulator: stops the store's work in the background between two of its steps, so that commits and faults come
+    /// between them, as they do in a large store.
+    #[doc(hidden)]
+    pub fn hold_chores(&mut self, are_held: bool) {
+        self.are_chores_held = are_held;
+    }
+
     /// Does a step of the store's work in the background. Returns whether the next turn should follow at once.
     pub(super) fn do_chores(&mut self) -> Result<bool, Error> {
         if !self.out.applied.is_empty() || !self.out.replies.is_empty() || self.raft.lacks_state() || self.has_upkeep()
@@ -43,6 +50,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
             return Ok(false);
         }
         self.gateway.space.knows_store = false;
+        if self.are_chores_held {
+            return Ok(false);
+        }
         let has_more = self.maintain()? | self.discard_spilled()?;
         self.activity = match self.activity {
             _ if has_more || self.disk.is_behind() || self.machine.store().has_chores() => Activity::Busy,

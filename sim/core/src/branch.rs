@@ -14,6 +14,9 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::hardware::draw::Dice;
 use crate::overlaps::Overlaps;
 
+/// The probe of planted bugs. A real bug has none, so no search may aim at it.
+pub const PLANTED: &str = "a planted bug acted";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::branch::{Branch, Crash, probe_id};
+use crate::branch::{Branch, Crash, PLANTED, probe_id};
 use crate::hardware::draw::{Dice, Draw as _, below};
 use crate::machine::scaled;
 use crate::overlaps;
@@ -16,9 +16,6 @@ const RARE: u64 = 4;
 
 /// The most branches of one run at one probe.
 const BRANCHES: u64 = 4;
-
-/// A real bug has no probe that gives it away, so a search that followed this one would look better than it is.
-const PLANTED: &str = "a planted bug acted";
 
 const CRASHES: [Option<Crash>; 4] = [None, Some(Crash::Kill), Some(Crash::PowerLoss), Some(Crash::PowerLoss)];
 

@@ -54,6 +54,9 @@ pub trait Client {
 
     /// The payloads of the notifications so far.
     fn notifications(&self) -> &[String];
+
+    /// Disconnects after a request without an answer. The system may first wait for that answer in the background.
+    fn give_up(self: Box<Self>, _request: Request<'_>) {}
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -42,6 +42,9 @@ pub struct Rows {
     pub table: Table,
     /// Counts through the contended lists. `None` is the whole table.
     pub list: Option<u8>,
+    /// The rows reach down over so many further contended lists.
+    #[serde(default)]
+    pub span: u8,
 }
 
 /// The plan that a read invites.
@@ -114,7 +117,11 @@ impl Table {
     }
 
     pub fn whole(self) -> Rows {
-        Rows { table: self, list: None }
+        Rows { table: self, list: None, span: 0 }
+    }
+
+    pub fn row(self, list: u8) -> Rows {
+        Rows { table: self, list: Some(list), span: 0 }
     }
 
     pub fn setup(self, mix: &Mix<'_>) -> String {
@@ -183,28 +190,32 @@ fn pad_unit(element: i64) -> String {
 
 impl Rows {
     pub fn draw_one(choices: &mut Choices) -> Self {
-        Self { table: choices.choose(&Table::ALL), list: Some(choices.below(60)) }
+        choices.choose(&Table::ALL).row(choices.below(60))
     }
 
     pub fn draw(choices: &mut Choices) -> Self {
         let one = Self::draw_one(choices);
-        if choices.percent(35) { one.table.whole() } else { one }
+        if choices.percent(25) { one.table.whole() } else { Self { span: choices.choose(&[0, 0, 0, 1, 1, 2]), ..one } }
     }
 
     /// The values of the column `k`.
     pub fn ks(self, mix: &Mix<'_>) -> RangeInclusive<u64> {
         let Some(list) = self.list else { return 0..=mix.rows() - 1 };
         let k = u64::from(list % mix.shape.lists) * u64::from(mix.work.spacing);
-        k..=k
+        k.saturating_sub(u64::from(self.span) * u64::from(mix.work.spacing))..=k
     }
 
     /// What follows `k` in a condition.
-    fn test(self, mix: &Mix<'_>) -> String {
-        self.test_of(&self.ks(mix).end().to_string())
+    pub fn test(self, mix: &Mix<'_>) -> String {
+        self.test_of(mix, &self.ks(mix).end().to_string())
     }
 
-    fn test_of(self, last: &str) -> String {
-        if self.list.is_some() { format!("= {last}") } else { format!("<= {last}") }
+    fn test_of(self, mix: &Mix<'_>, last: &str) -> String {
+        match (self.list, self.span) {
+            (None, _) => format!("<= {last}"),
+            (Some(_), 0) => format!("= {last}"),
+            (Some(_), _) => format!("BETWEEN {} AND {last}", self.ks(mix).start()),
+        }
     }
 }
 
@@ -224,7 +235,7 @@ impl Read {
 
     pub fn sql(self, mix: &Mix<'_>) -> String {
         let table = self.rows.table.name();
-        let test = if self.is_prepared { self.rows.test_of("$1") } else { self.rows.test(mix) };
+        let test = if self.is_prepared { self.rows.test_of(mix, "$1") } else { self.rows.test(mix) };
         // `k + 0` keeps the optimizer from the primary key.
         let source = match self.path {
             Path::Key => format!("{table} WHERE k {test}"),

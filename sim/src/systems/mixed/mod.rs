@@ -1,6 +1,6 @@
 //! The mixed workload, in which features meet: on the same tables, in the same sessions, and within one transaction.
 //!
-//! Each feature is an [ingredient](ingredients), which draws its own steps and judges their answers. A seed chooses two to five
+//! Each feature is an [ingredient](ingredients), which draws its own steps and judges their answers. A seed chooses three to six
 //! of them, because with all at once each would be too rare to meet another one. That is swarm testing (Groce et al., 2012).
 //! Reads and appends of [`lists`] are in each mix. One transaction can thus be:
 //!
@@ -13,6 +13,7 @@
 //! [`Database`].
 
 mod database;
+mod draw;
 mod history;
 mod ingredients;
 mod lists;
@@ -63,15 +64,17 @@ impl<'d> Mix<'d> {
         Ok(())
     }
 
-    /// Runs all operations, with pauses that spread them over `duration`.
+    /// Runs all operations, spread over `duration`. All clients keep to one timetable, so a burst is one for all of them.
     pub async fn run(&self, duration: Duration) {
         let clients = self.shape.clients;
         let operations = &self.work.operations;
-        let mean_pause = duration / operations.len().div_ceil(clients.into()).max(1) as u32;
+        let begun_ns = self.database.now_ns();
+        let timetable = self.work.timetable(duration);
         let run_client = async |client: u8| {
             let mut session = Session::new(self, client + 1, None);
-            for operation in operations.iter().filter(|operation| operation.client % clients == client) {
-                self.database.sleep(mean_pause * operation.pause_percent.into() / 100).await;
+            for (operation, due) in operations.iter().zip(&timetable).filter(|(it, _)| it.client % clients == client) {
+                let elapsed = Duration::from_nanos(self.database.now_ns() - begun_ns);
+                self.database.sleep(due.saturating_sub(elapsed)).await;
                 // The session has judged the failure, and the client goes on with its next operation.
                 drop(session.perform(operation).await);
             }

@@ -110,7 +110,7 @@ impl<'m, 'd> Session<'m, 'd> {
         if let Some(level) = operation.level {
             let snapshot = self.view().snapshot;
             self.transaction = Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()] });
-            self.query(&format!("BEGIN ISOLATION LEVEL {}", level.sql())).await?;
+            self.exchange(Request::Query(&format!("BEGIN ISOLATION LEVEL {}", level.sql()))).await?;
         }
         // What a step has done is at stake until its transaction ends.
         let mut active = BTreeMap::new();
@@ -150,10 +150,14 @@ impl<'m, 'd> Session<'m, 'd> {
     }
 
     pub fn disconnect(&mut self) {
-        if let Some(client) = self.client.take() {
-            self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
-            self.note("disconnects");
-        }
+        drop(self.take_client());
+    }
+
+    fn take_client(&mut self) -> Option<Box<dyn Client + 'd>> {
+        let client = self.client.take()?;
+        self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
+        self.note("disconnects");
+        Some(client)
     }
 
     fn note(&self, text: &str) {
@@ -162,6 +166,22 @@ impl<'m, 'd> Session<'m, 'd> {
 
     /// An error that nothing explains fails the run.
     pub async fn send(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
+        let result = self.exchange(request).await;
+        if result.is_err() && self.transaction.is_some() {
+            self.check_aborted(request).await?;
+        }
+        result
+    }
+
+    /// Each error must abort its transaction, whichever layer has raised it.
+    async fn check_aborted(&mut self, failed: Request<'_>) -> Result<(), Failure> {
+        let errors = std::mem::replace(&mut self.errors, &[SqlState::IN_FAILED_TRANSACTION]);
+        let is_refused = self.exchange(Request::Query("SELECT 1")).await.is_err();
+        self.errors = errors;
+        self.require(is_refused, "not-aborted", || format!("the transaction goes on after the failure of {failed}"))
+    }
+
+    async fn exchange(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
         let client = self.client.as_mut().ok_or(Failure::Lost)?;
         self.mix.database.note(format!("c{}: {request}", self.number));
         let result = client.send(request).await;
@@ -169,8 +189,10 @@ impl<'m, 'd> Session<'m, 'd> {
             Ok(result) => self.note(&format!("gets {}", result.tag)),
             Err(failure) => self.judge_failure(&request.to_string(), failure),
         }
-        if result.as_ref().is_err_and(Failure::ends_connection) {
-            self.disconnect();
+        if result.as_ref().is_err_and(Failure::ends_connection)
+            && let Some(client) = self.take_client()
+        {
+            client.give_up(request);
         }
         result
     }
@@ -251,7 +273,7 @@ impl<'m, 'd> Session<'m, 'd> {
 
     async fn commit(&mut self) -> Result<(), Failure> {
         let begun_ns = self.mix.database.now_ns();
-        let result = self.send(Request::Query("COMMIT")).await;
+        let result = self.exchange(Request::Query("COMMIT")).await;
         let mut transaction = self.transaction.take().expect("BEGIN has come first");
         let validated = match transaction.level {
             Level::Serializable => self.mix.history.borrow().reads(transaction.snapshot).to_vec(),

@@ -1,12 +1,14 @@
-//! The operations of a run as plain data: how a seed draws them, and how they shrink.
+//! The operations of a run as plain data: when they run, and how they shrink.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sim_core::machine::{Invalid, scaled};
 
-use super::ingredients::{Generators, Kind, Place, Step};
-use crate::hardware::draw::{Dice, Draw, below};
+use super::draw;
+use super::ingredients::{Kind, Place, Step};
+use crate::hardware::draw::{Dice, below};
 use crate::systems::source::Source;
 
 const MAX_SPACING: u8 = 32;
@@ -37,7 +39,7 @@ pub struct Work {
 pub struct Operation {
     /// Counts through the clients.
     pub(super) client: u8,
-    /// The pause before it, in percent of the mean pause.
+    /// The time since the operation before it was due, relative to the other pauses of the run.
     pub(super) pause_percent: u8,
     /// Without a level, there is no BEGIN.
     pub(super) level: Option<Level>,
@@ -95,7 +97,7 @@ impl Work {
     pub fn draw(source: &Source, operations: u32) -> Self {
         let random = &mut source.stream("ingredients", 0);
         let mut others: Vec<Kind> = Kind::ALL.iter().copied().filter(|kind| *kind != Kind::Transactions).collect();
-        let count = 2 + below(random, 4);
+        let count = 3 + below(random, 4);
         let ingredients = (0..count).map(|_| others.remove(below(random, others.len() as u64) as usize)).collect();
         Self {
             spacing: 1 + scaled(random, u64::from(MAX_SPACING) - 1) as u8,
@@ -110,11 +112,19 @@ impl Work {
     }
 
     fn of(ingredients: BTreeSet<Kind>, source: &Source, operations: u32) -> Self {
-        let random = &mut source.stream("operations", 0);
-        let kinds: Vec<Kind> = ingredients.iter().flat_map(|kind| vec![*kind; kind.weight()]).collect();
-        let mut generators = Generators::default();
-        let draw = |_| Operation::draw(&kinds, &mut generators, &mut Choices(Dice::of([random.draw(), 0, 0, 0])));
-        Self { ingredients, spacing: 1, has_lockless_clients: false, operations: (0..operations).map(draw).collect() }
+        let operations = draw::operations(&ingredients, operations, &mut source.stream("operations", 0));
+        Self { ingredients, spacing: 1, has_lockless_clients: false, operations }
+    }
+
+    /// When each operation is due, if all of them take `duration`.
+    pub(super) fn timetable(&self, duration: Duration) -> Vec<Duration> {
+        let pauses = || self.operations.iter().map(|operation| u32::from(operation.pause_percent));
+        let unit = duration / pauses().sum::<u32>().max(1);
+        let add = |due: &mut Duration, pause| {
+            *due += unit * pause;
+            Some(*due)
+        };
+        pauses().scan(Duration::ZERO, add).collect()
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = Kind> {
@@ -192,34 +202,5 @@ impl Operation {
     pub(super) fn of(step: Step) -> Self {
         let level = (step.place() == Place::Inside).then_some(Level::ReadCommitted);
         Self { client: 0, pause_percent: 0, level, steps: vec![step], ending: Ending::Commit }
-    }
-
-    fn draw(kinds: &[Kind], generators: &mut Generators, choices: &mut Choices) -> Self {
-        let client = choices.below(60);
-        let pause_percent = choices.below(200);
-        let ending = match choices.below(12) {
-            0 => Ending::Rollback,
-            1 => Ending::Disconnect,
-            _ => Ending::Commit,
-        };
-        let first = if choices.percent(35) { Kind::Transactions } else { choices.choose(kinds) };
-        let mut steps = vec![first.draw(generators, choices)];
-        let place = steps[0].place();
-        if place == Place::Outside || place == Place::Anywhere && choices.percent(40) {
-            return Self { client, pause_percent, level: None, steps, ending };
-        }
-        for _ in 0..choices.choose(&[0, 1, 1, 2, 3, 4, 7]) {
-            let kind = if choices.percent(55) { Kind::Transactions } else { choices.choose(kinds) };
-            steps.extend(kind.draw_inside(generators, choices));
-        }
-        // Drawn as single steps, a savepoint and its end would seldom have anything between them.
-        while choices.percent(25) {
-            let start = usize::from(choices.below(steps.len() as u8));
-            let end = start + 1 + usize::from(choices.below((steps.len() - start) as u8));
-            let [savepoint, its_end] = Step::savepoint(choices);
-            steps.insert(end, its_end);
-            steps.insert(start, savepoint);
-        }
-        Self { client, pause_percent, level: Some(choices.choose(&Level::ALL)), steps, ending }
     }
 }

@@ -41,7 +41,7 @@ pub(super) struct Disks {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Interleaving {
-    /// The jobs that are held for long at one of their steps, in parts per million.
+    /// The jobs that are held for long at one of their steps, in parts per million. So are the steps of work on the store.
     pub held_ppm: u32,
 }
 

@@ -22,8 +22,12 @@ impl Hold {
         self.until.set(None);
     }
 
+    pub fn is_held(&self) -> bool {
+        self.until.get().is_some_and(|until| elapsed() < until)
+    }
+
     pub async fn wait(&self) {
-        while self.until.get().is_some_and(|until| elapsed() < until) {
+        while self.is_held() {
             sleep(Duration::from_millis(20)).await;
         }
         self.release();

@@ -12,6 +12,7 @@ use server::hosting::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::machines::{Machine, World};
+use super::overdue::Peer;
 use crate::systems::mixed::{Client, Failure, Request};
 
 /// A client gives up on a request after so long. That is longer than a node waits for a leader.
@@ -22,8 +23,11 @@ const COPY_PIECE: usize = 5_000;
 
 pub struct Connection<'w> {
     world: &'w World,
+    peer: Peer,
     socket: Socket,
     input: BytesMut,
+    /// Whether a whole request was sent, and its answer has not ended.
+    awaits_answer: bool,
     /// The name of each prepared statement, by its text.
     prepared: BTreeMap<String, String>,
     /// The payloads of the notifications so far.
@@ -36,10 +40,18 @@ impl<'w> Connection<'w> {
     }
 
     pub async fn open_with(world: &'w World, machine: &Machine, settings: &[(&str, String)]) -> Result<Self, Failure> {
+        let peer = Peer::of(machine);
         let connect = world.runtime.connect(&machine.sql_address().to_string());
         let socket = world.runtime.timeout(PATIENCE, connect).await.and_then(Result::ok).ok_or(Failure::Lost)?;
-        let mut connection =
-            Self { world, socket, input: BytesMut::new(), prepared: BTreeMap::new(), notifications: Vec::new() };
+        let mut connection = Self {
+            world,
+            peer,
+            socket,
+            input: BytesMut::new(),
+            awaits_answer: false,
+            prepared: BTreeMap::new(),
+            notifications: Vec::new(),
+        };
         let mut all = vec![("user", "orrery")];
         all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));
         connection.exchange(&startup(&all)).await.map(|_| connection)
@@ -92,7 +104,10 @@ impl<'w> Connection<'w> {
         let runtime = &self.world.runtime;
         let exchange = async {
             self.socket.write_all(message).await.and(self.socket.flush().await).map_err(|_| Failure::Lost)?;
-            self.answer().await
+            self.awaits_answer = true;
+            let answer = self.answer().await;
+            self.awaits_answer = false;
+            answer
         };
         runtime.timeout(PATIENCE, exchange).await.unwrap_or(Err(Failure::Lost))
     }
@@ -108,17 +123,23 @@ impl<'w> Connection<'w> {
 
     /// Waits for the next message. A notification is noted too.
     pub async fn receive(&mut self) -> Result<Backend, Failure> {
-        loop {
-            if let Some(message) = Backend::decode(&mut self.input).expect("a server sends valid messages") {
-                if let Backend::Notification { payload, .. } = &message {
-                    self.notifications.push(payload.clone());
-                }
-                return Ok(message);
-            }
-            self.input.reserve(4_096);
-            if !matches!(self.socket.read_buf(&mut self.input).await, Ok(1..)) {
-                return Err(Failure::Lost);
-            }
+        let message = next_message(&mut self.socket, &mut self.input).await.ok_or(Failure::Lost)?;
+        if let Backend::Notification { payload, .. } = &message {
+            self.notifications.push(payload.clone());
+        }
+        Ok(message)
+    }
+}
+
+/// `None` if the connection has ended.
+pub(super) async fn next_message(socket: &mut Socket, input: &mut BytesMut) -> Option<Backend> {
+    loop {
+        if let Some(message) = Backend::decode(input).expect("a server sends valid messages") {
+            return Some(message);
+        }
+        input.reserve(4_096);
+        if !matches!(socket.read_buf(input).await, Ok(1..)) {
+            return None;
         }
     }
 }
@@ -130,5 +151,11 @@ impl Client for Connection<'_> {
 
     fn notifications(&self) -> &[String] {
         &self.notifications
+    }
+
+    fn give_up(self: Box<Self>, request: Request<'_>) {
+        if self.awaits_answer && self.world.is_disturbed.get() && self.world.below(2) == 0 {
+            self.world.await_answer(request.to_string(), self.peer, self.socket, self.input);
+        }
     }
 }

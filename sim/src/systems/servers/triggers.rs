@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use engine::probe::{self, Probe};
 use serde::{Deserialize, Serialize};
+use sim_core::branch::PLANTED;
 use tokio::sync::oneshot::{self, Receiver, Sender};
 
 use super::machines::Machine;
@@ -54,7 +55,8 @@ impl Triggers {
     }
 
     pub fn next_probe(&self) -> Receiver<Passed> {
-        self.probes.replace(probe::all().into_iter().map(|probe| (probe, probe.hits.get())).collect());
+        let probes = probe::all().into_iter().filter(|probe| probe.name != PLANTED);
+        self.probes.replace(probes.map(|probe| (probe, probe.hits.get())).collect());
         let (sender, receiver) = oneshot::channel();
         self.waiting.borrow_mut().push_back(sender);
         receiver

@@ -2,6 +2,8 @@
 //!
 //! What a transaction has read under a lock must be unchanged when it commits. After the faults, no lock may be left.
 
+use std::cell::Cell;
+
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +39,10 @@ pub enum Action {
     },
     /// Takes an advisory lock for the rest of the session.
     Keep,
+    /// Takes an exclusive advisory lock beyond the transaction if it is free. A session that has it checks it, and may release it.
+    Own {
+        releases: bool,
+    },
     /// Cancels the statements of the other clients of the node.
     Cancel,
     Terminate {
@@ -44,6 +50,13 @@ pub enum Action {
     },
     TakeAll,
 }
+
+/// A session has got the lock of [`Action::Own`] at this time, in nanoseconds.
+#[derive(Clone, Copy)]
+pub struct Ownership(u64);
+
+/// When the latest session that has got that lock began to ask for it.
+pub type LastOwnership = Cell<u64>;
 
 impl Ingredient for Action {
     type Generator = ();
@@ -55,13 +68,14 @@ impl Ingredient for Action {
     }
 
     fn draw((): &mut (), choices: &mut Choices) -> Self {
-        match choices.below(20) {
+        match choices.below(25) {
             0..8 => Self::Rows { rows: Rows::draw(choices), mode: choices.below(4) },
             8 => Self::SkipLocked(choices.choose(&Table::ALL)),
             9..11 => Self::Table { rows: Rows::draw(choices), mode: choices.below(4) },
             11..16 => Self::Advisory { is_shared: choices.percent(30) },
             16 => Self::Keep,
             17..19 => Self::Cancel,
+            19..24 => Self::Own { releases: choices.percent(20) },
             _ => Self::Terminate { client: choices.below(60) },
         }
     }
@@ -71,7 +85,11 @@ impl Ingredient for Action {
     }
 
     fn place(&self) -> Place {
-        if matches!(self, Self::Keep | Self::Cancel | Self::Terminate { .. }) { Place::Anywhere } else { Place::Inside }
+        match self {
+            Self::Own { .. } => Place::Outside,
+            Self::Keep | Self::Cancel | Self::Terminate { .. } => Place::Anywhere,
+            _ => Place::Inside,
+        }
     }
 
     fn errors(&self) -> &'static [SqlState] {
@@ -113,6 +131,8 @@ impl Ingredient for Action {
                 }
             }
             Self::Keep => _ = session.query("SELECT pg_advisory_lock_shared(2)").await?,
+            // After a failure, nobody knows whether the session has the lock.
+            Self::Own { releases } => own(session, releases).await.inspect_err(|_| session.disconnect())?,
             Self::Cancel => {
                 session
                     .query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()")
@@ -126,9 +146,35 @@ impl Ingredient for Action {
             }
             Self::TakeAll => {
                 session.query("LOCK TABLE lists, moving, versions").await?;
-                session.query("SELECT pg_advisory_xact_lock(1), pg_advisory_xact_lock(2)").await?;
+                session.query("SELECT pg_advisory_xact_lock(n) FROM generate_series(1, 4) n").await?;
             }
         }
         Ok(())
     }
+}
+
+/// A session that loses its lock must be closed, at the latest when it next talks to the leader's table of locks.
+async fn own(session: &mut Session<'_, '_>, releases: bool) -> Result<(), Failure> {
+    let last = &session.mix.ingredients.last_ownership;
+    let Some(Ownership(since_ns)) = session.ingredients.ownership else {
+        let begun_ns = session.mix.database.now_ns();
+        // A deposed leader can grant a lock, but cannot read.
+        Subject::AdvisoryLock.read(session).await?;
+        if session.query("SELECT pg_try_advisory_lock(3)").await? == ["t"] {
+            session.ingredients.ownership = Some(Ownership(session.mix.database.now_ns()));
+            last.update(|last_ns| last_ns.max(begun_ns));
+        }
+        return Ok(());
+    };
+    let is_alone = last.get() <= since_ns;
+    Subject::AdvisoryLock.read(session).await?;
+    session.query("SELECT pg_advisory_xact_lock_shared(4)").await?;
+    session
+        .require(is_alone, "two-owners", || "it goes on, though another session has got its advisory lock".into())?;
+    if releases {
+        session.ingredients.ownership = None;
+        let had_it = session.query("SELECT pg_advisory_unlock(3)").await? == ["t"];
+        session.require(had_it, "lost-lock", || "it goes on, though it has lost its advisory lock".into())?;
+    }
+    Ok(())
 }

@@ -6,8 +6,10 @@ mod cursors;
 mod generated;
 mod large;
 mod locks;
+mod mistakes;
 mod notifications;
 mod past;
+mod references;
 mod roles;
 mod schema;
 mod sequences;
@@ -31,9 +33,6 @@ trait Ingredient: Sized {
 
     /// How often it is drawn, compared with the others of a mix.
     const WEIGHT: usize = 4;
-
-    /// Whether any of its steps can join the transaction of other steps.
-    const JOINS_TRANSACTIONS: bool = true;
 
     /// What its draw remembers from one step to the next.
     type Generator: Default;
@@ -75,6 +74,7 @@ pub enum Place {
 pub struct Shared {
     generated: generated::Models,
     pub heard: notifications::Heard,
+    last_ownership: locks::LastOwnership,
     past: past::Commits,
     sequences: sequences::Taken,
 }
@@ -83,6 +83,7 @@ pub struct Shared {
 #[derive(Default)]
 pub struct OfSession {
     listener: Option<notifications::Listener>,
+    ownership: Option<locks::Ownership>,
 }
 
 /// What they remember of a session, and a rollback undoes. The default claims nothing, as is needed after a commit in doubt.
@@ -128,10 +129,6 @@ macro_rules! ingredients {
                 match self { $(Self::$kind => $module::Action::WEIGHT,)* }
             }
 
-            fn joins_transactions(self) -> bool {
-                match self { $(Self::$kind => $module::Action::JOINS_TRANSACTIONS,)* }
-            }
-
             pub(super) fn setup(self, mix: &Mix<'_>) -> Vec<String> {
                 match self { $(Self::$kind => $module::Action::setup(mix),)* }
             }
@@ -174,20 +171,15 @@ ingredients! {
     Generated: generated,
     Large: large,
     Locks: locks,
+    Mistakes: mistakes,
     Notifications: notifications,
     Past: past,
+    References: references,
     Roles: roles,
     Schema: schema,
     Sequences: sequences,
     Settings: settings,
     Vacuum: vacuum,
-}
-
-impl Kind {
-    /// Tries to draw a step for an open transaction.
-    pub(super) fn draw_inside(self, generators: &mut Generators, choices: &mut Choices) -> Option<Step> {
-        self.joins_transactions().then(|| self.draw(generators, choices)).filter(|step| step.place() != Place::Outside)
-    }
 }
 
 impl Step {

@@ -36,8 +36,6 @@ pub struct Commit {
 impl Ingredient for Action {
     type Generator = ();
 
-    const JOINS_TRANSACTIONS: bool = false;
-
     fn draw((): &mut (), choices: &mut Choices) -> Self {
         if choices.percent(35) {
             return Self::Write(Write::draw(choices));

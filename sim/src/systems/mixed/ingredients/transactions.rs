@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::systems::mixed::lists::{COLUMNS, Read, Rows, Table, Write};
+use crate::systems::mixed::lists::{COLUMNS, Read, Table, Write};
 use crate::systems::mixed::session::Session;
 use crate::systems::mixed::work::Choices;
 use crate::systems::mixed::{Failure, Mix, Request, versions};
@@ -45,7 +45,7 @@ impl Ingredient for Action {
     }
 
     fn audit() -> Vec<Self> {
-        let write = Self::Write(Write::plain(Rows { table: Table::Lists, list: Some(0) }));
+        let write = Self::Write(Write::plain(Table::Lists.row(0)));
         [write].into_iter().chain(Table::ALL.map(|table| Self::Read(Read::by_key(table.whole())))).collect()
     }
 
@@ -75,7 +75,7 @@ impl Ingredient for Action {
 }
 
 async fn read_if_longer(session: &mut Session<'_, '_>, list: u8) -> Result<(), Failure> {
-    let rows = Rows { table: Table::Moving, list: Some(list) };
+    let rows = Table::Moving.row(list);
     let k = *rows.ks(session.mix).end();
     let key = rows.table.key(k);
     let view = session.view();
