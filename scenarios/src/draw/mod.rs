@@ -166,7 +166,7 @@ impl Scenario {
         let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
-        let has_generated_sql = region("generated sql").record::<2>().below(6) == 0;
+        let has_generated_sql = region("generated sql").record::<2>().below(12) == 0;
         let kind = overrides.scenario.or(has_generated_sql.then_some(WorkloadKind::Generated));
         let plan = clients::Plan::draw(
             &mut region("workload").record(),

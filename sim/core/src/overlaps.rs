@@ -62,6 +62,17 @@ pub(crate) fn all_pairs<'a>(activities: &'a [&str]) -> impl Iterator<Item = Stri
     activities.iter().flat_map(|one| activities.iter().filter(move |other| one < *other).map(|other| name(one, other)))
 }
 
+/// Adds the pairs of the named activities that have no count. A sweep of several systems has no list of its activities.
+pub(crate) fn with_missing_pairs(counts: &[(&String, &u64)]) -> BTreeMap<String, u64> {
+    let mut activities: Vec<&str> =
+        counts.iter().flat_map(|(pair, _)| pair.trim_start_matches(PREFIX).split(" + ")).collect();
+    activities.sort_unstable();
+    activities.dedup();
+    let mut pairs: BTreeMap<String, u64> = all_pairs(&activities).map(|pair| (pair, 0)).collect();
+    pairs.extend(counts.iter().map(|(pair, count)| ((*pair).clone(), **count)));
+    pairs
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,9 +43,11 @@ pub(crate) fn subjects() -> Subjects {
 /// The name of a system, and what draws its universe.
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 
-/// The system of a seed, or `None` for the cluster. Of ten seeds, seven draw the cluster, and one each a store, the embedded
-/// database and sessions. Servers must be asked for by name. The first 30 seeds draw the cluster, so that the first runs of a user
-/// show one. So do all seeds if an override means something only to the cluster.
+/// The system of a seed, or `None` for the cluster. Of 20 seeds, 11 draw the cluster, 3 the servers, and 2 each a store, the embedded
+/// database and sessions. Their universes are so long that each system gets about a tenth of the CPU time or more.
+///
+/// The first 30 seeds draw the cluster, so that the first runs of a user show one. So do all seeds if an override means something
+/// only to the cluster.
 fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     fn of<S: System<Overrides = Overrides>>() -> Drawn {
         (S::NAME, |seed, overrides| Universe::of::<S>(S::draw(seed, overrides)))
@@ -54,11 +56,7 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     if seed < 30 || of_the_cluster != scenarios::Overrides::default() {
         return None;
     }
-    match below(&mut stream(seed, "system", 0), 10) {
-        0 => Some(of::<Store>()),
-        1 => Some(of::<Embedded>()),
-        2 => Some(of::<Sessions>()),
-        _ => None,
+    match below(&mut stream(seed, "system", 0), 20) { 0..2 => Some(of::<Store>()), 2..4 => Some(of::<Embedded>()), 4..6 => Some(of::<Sessions>()), 6..9 => Some(of::<Servers>()),_ => None,
     }
 }
 
