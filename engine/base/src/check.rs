@@ -14,6 +14,9 @@ knob! {
     SKIP = "check.skip", 1, at least 0
 }
 
+/// Begins the name of each check's probe.
+pub const PREFIX: &str = "check: ";
+
 /// How many items a check may visit for each pass of its place, on average.
 const ITEMS_PER_PASS: usize = 64;
 

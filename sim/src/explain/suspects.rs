@@ -57,7 +57,9 @@ impl Spectrum {
                 places.push(Place::Rule(place.clone()));
             }
         }
-        places.extend(report.probes.keys().cloned().map(Place::Probe));
+        places.extend(
+            report.probes.keys().filter(|name| !name.starts_with(engine::check::PREFIX)).cloned().map(Place::Probe),
+        );
         Self { outcome: report.outcome.clone(), events: report.counts.events, places }
     }
 }

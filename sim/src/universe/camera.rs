@@ -65,7 +65,9 @@ impl<S: System> Camera<S> {
     /// The probes that were passed since the last call, with their counts.
     fn passed_probes(&mut self) -> Vec<(&'static str, u64)> {
         let news = |&(name, count): &(&'static str, u64)| self.probes.insert(name, count) != Some(count);
-        engine::probe::counts().into_iter().filter(news).collect()
+        // That a step check has run tells nothing about the run.
+        let is_event = |(name, _): &(&str, u64)| !name.starts_with(engine::check::PREFIX);
+        engine::probe::counts().into_iter().filter(is_event).filter(news).collect()
     }
 }
 

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use engine_base::check;
+
 use super::{Failure, Histogram, Part, Shard};
 use crate::digest::Digest;
 use crate::report::Counts;
@@ -86,7 +88,9 @@ impl<'a> Figures<'a> {
     }
 
     pub fn silent_probes(&self) -> Vec<&'a str> {
-        self.probes.iter().filter(|(_, passes)| **passes == 0).map(|(probe, _)| probe.as_str()).collect()
+        // A step check may belong to code that only another system runs, so the summary only names those that never ran.
+        let silent = self.probes.iter().filter(|(name, passes)| **passes == 0 && !name.starts_with(check::PREFIX));
+        silent.map(|(name, _)| name.as_str()).collect()
     }
 
     /// What no universe has tested, although all have passed.

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
 
+use engine_base::check;
+
 use super::Failure;
 use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
 use crate::brief::Detail;
-use crate::overlaps::PREFIX;
+use crate::overlaps::{PREFIX, with_missing_pairs};
 use crate::program;
 use crate::report::{faults, number, seconds};
 
@@ -36,7 +38,8 @@ impl Failure {
 /// How many of these probes were passed, and which were not.
 fn reached(probes: &[(&String, &u64)], verb: &str) -> String {
     let silent = probes.iter().filter(|(_, passes)| **passes == 0);
-    let silent: Vec<&str> = silent.map(|(name, _)| name.trim_start_matches(PREFIX)).collect();
+    let silent: Vec<&str> =
+        silent.map(|(name, _)| name.trim_start_matches(PREFIX).trim_start_matches(check::PREFIX)).collect();
     let never = if silent.is_empty() { String::new() } else { format!("; never: {}", silent.join(", ")) };
     format!("{} of {} {verb}{never}", probes.len() - silent.len(), probes.len())
 }
@@ -90,9 +93,14 @@ impl Figures<'_> {
         row(0, "", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
         row(4, "checked", by_name(self.checks));
         let (pairs, probes): (Vec<_>, Vec<_>) = self.probes.iter().partition(|(name, _)| name.starts_with(PREFIX));
+        let (checks, probes): (Vec<_>, Vec<_>) =
+            probes.into_iter().partition(|(name, _)| name.starts_with(check::PREFIX));
         row(usize::from(!probes.is_empty()), "probes", reached(&probes, "passed"));
+        if !checks.is_empty() {
+            row(0, "step checks", reached(&checks, "ran"));
+        }
         if !pairs.is_empty() {
-            row(1, "overlaps", reached(&pairs, "pairs met"));
+            row(1, "overlaps", reached(&Vec::from_iter(&with_missing_pairs(&pairs)), "pairs met"));
         }
         row(1, "determinism", self.determinism());
         if self.played > 0 {
