@@ -41,6 +41,8 @@ pub enum Fault {
     Damage { how: Damage, file: u32, permille: u32 },
     /// The disk and the tasks go on with other random choices, in whichever life the event comes.
     Fork(Fork),
+    /// The process starts with other options. The system says what their number stands for.
+    Reconfigured { configuration: u8 },
     /// Like a fork, but at a probe, and perhaps with a power loss there.
     #[doc(hidden)]
     Branch(Branch),
@@ -74,6 +76,7 @@ impl fmt::Display for Fault {
             Self::Full { free } => write!(f, "{free} bytes are free"),
             Self::Fork(fork) => write!(f, "other random choices after event {}", fork.event),
             Self::Branch(branch) => write!(f, "{branch}"),
+            Self::Reconfigured { configuration } => write!(f, "starts with configuration {configuration}"),
             Self::Kill => f.write_str("ends by a kill"),
             Self::PowerLoss => f.write_str("ends by a power loss"),
             Self::Damage { how, .. } => write!(f, "{} afterwards", how.name()),
@@ -96,7 +99,7 @@ pub enum Class {
     WrongReads,
     /// After a power loss, files show blocks of removed files.
     OldBlocks,
-    /// Durable data is destroyed, once in a run. A system without a replica can only report that.
+    /// Durable data is destroyed, once in a few lives. A system without a replica can only report that.
     Damage(Damage),
 }
 
@@ -243,4 +246,15 @@ pub(super) fn draw(random: &mut impl Draw, classes: &[Class], lives: usize) -> V
         }
     }
     all
+}
+
+/// Draws the faults of a few lives that end during their recovery or right after it. Each finds the half-done repairs of the last.
+pub(super) fn draw_crash_loop(random: &mut impl Draw) -> Vec<Vec<Fault>> {
+    let lives = 1 + below(random, 3);
+    let faults = |_| {
+        let operations = (below(random, 40) + scaled(random, 200)) as u32;
+        let end = if chance(random, 500_000) { Fault::Kill } else { Fault::PowerLoss };
+        vec![Fault::PowerAfter { operations }, end]
+    };
+    (0..lives).map(faults).collect()
 }

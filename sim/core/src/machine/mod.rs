@@ -142,7 +142,12 @@ impl Machine {
                     self.count_fault("disk full");
                     self.record(format!("only {free} bytes are free"));
                 }
-                Fault::Unreliable | Fault::Kill | Fault::PowerLoss | Fault::Damage { .. } | Fault::Branch(_) => {}
+                Fault::Unreliable
+                | Fault::Kill
+                | Fault::PowerLoss
+                | Fault::Damage { .. }
+                | Fault::Branch(_)
+                | Fault::Reconfigured { .. } => {}
             }
         }
         self.disk.clone()
@@ -212,7 +217,14 @@ impl Machine {
         }
     }
 
-    /// How durable data was destroyed last. `None` if it never was.
+    /// Between two lives, returns to the [image](SimDisk::save_image) of the disk, which must be from before any damage.
+    pub fn undo_damage(&self) {
+        assert!(self.disk.restore_image(), "an image was saved before the damage");
+        self.damage.set(None);
+        self.record("the disk is restored to what was durable before the damage".into());
+    }
+
+    /// How durable data was destroyed last. `None` if it never was, or if that was undone.
     pub fn damage(&self) -> Option<Damage> {
         self.damage.get()
     }

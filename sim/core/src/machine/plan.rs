@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 use super::faults::{self, Class, Drive, Fault};
 use crate::System;
 use crate::branch::{Branch, Crash};
-use crate::hardware::draw::{Draw, MILLION, below};
+use crate::hardware::draw::{Draw, MILLION, below, chance};
 use crate::hardware::faults::FaultName;
 use crate::hardware::streams::stream;
 use crate::odds::Fork;
 use crate::report::number;
 use crate::shrink::{Dimension, Shrinker, Size};
 
-/// The most lives that a seed draws.
+/// The most lives of a short plan, and of one round of a long one.
 const DRAWN_LIVES: u64 = 7;
 
 /// The longest time of a disk operation that a plan may have, in microseconds.
@@ -88,6 +88,27 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
         }
     }
 
+    /// Replaces the operations. If a life would get more than `per_life` of them, draws further rounds of lives.
+    ///
+    /// Like a short plan, each round begins with a calm life, and can have damage once. Crash loops follow some of its lives.
+    pub fn fill(&mut self, random: &mut impl Draw, classes: &[Class], operations: &[Operation], per_life: usize) {
+        let mut all: Vec<Vec<Fault>> = self.lives.drain(..).map(|life| life.faults).collect();
+        let first_round = all.len();
+        while all.len() * per_life.max(1) < operations.len() {
+            let count = 2 + below(random, DRAWN_LIVES - 1) as usize;
+            all.extend(faults::draw(random, classes, count));
+        }
+        let count = all.len();
+        let start = |life: usize| (life * operations.len()).div_ceil(count);
+        for (life, faults) in all.into_iter().enumerate() {
+            self.lives.push(Life { faults, operations: operations[start(life)..start(life + 1)].to_vec() });
+            if life >= first_round && classes.contains(&Class::Crashes) && chance(random, 200_000) {
+                let crashes = faults::draw_crash_loop(random);
+                self.lives.extend(crashes.into_iter().map(|faults| Life { faults, operations: Vec::new() }));
+            }
+        }
+    }
+
     /// Removes the kills or the power losses unless they are named. [`Class::Crashes`] draws both.
     pub fn keep_crashes(&mut self, names: &[FaultName]) {
         let loses_power = names.contains(&FaultName::PowerLoss);
@@ -155,6 +176,7 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
 
     /// A pass of shrinking. It removes lives, faults, rates and operations.
     pub fn shrink<S: System<Scenario = Self>>(shrinker: &mut Shrinker<'_, S>) {
+        Self::cut_end(shrinker);
         shrinker.reduce(|plan| plan.lives.clone(), |plan, lives| Self { lives, ..plan.clone() });
         // A restart may not matter, while the operations before and after it do.
         while shrinker.adopt((1..shrinker.best().lives.len()).map(|life| shrinker.best().joined(life)).collect()) {}
@@ -173,6 +195,19 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
             |plan| plan.listed(|life| &life.operations),
             |plan, kept| plan.refilled(|life| &mut life.operations, kept),
         );
+    }
+
+    /// Bisects a long plan for the life that fails. To remove the later ones changes nothing before the failure.
+    fn cut_end<S: System<Scenario = Self>>(shrinker: &mut Shrinker<'_, S>) {
+        let mut too_few = DRAWN_LIVES as usize;
+        while too_few + 1 < shrinker.best().lives.len() {
+            let mut shorter = shrinker.best().clone();
+            let middle = too_few.midpoint(shorter.lives.len());
+            shorter.lives.truncate(middle);
+            if !shrinker.adopt(vec![shorter]) {
+                too_few = middle;
+            }
+        }
     }
 
     fn faults(&self) -> Vec<(usize, Fault)> {
@@ -239,4 +274,19 @@ fn drive_row(drive: Drive) -> (String, String) {
 fn life_row(number: usize, operations: usize, faults: &[Fault]) -> (String, String) {
     let parts = [format!("{operations} operations")].into_iter().chain(faults.iter().map(ToString::to_string));
     (format!("life {number}"), parts.collect::<Vec<_>>().join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_plan_has_each_operation_once_and_crash_loops() {
+        let operations: Vec<u32> = (0..1_000).collect();
+        let mut plan = Plan::draw(1, &[Class::Crashes], |_| (), &[]);
+        plan.fill(&mut stream(1, "rounds", 0), &[Class::Crashes], &operations, 10);
+        assert!(plan.operations().eq(&operations));
+        assert!(plan.lives.iter().all(|life| life.operations.len() <= 10));
+        assert!(plan.lives.iter().any(|life| life.operations.is_empty()));
+    }
 }
