@@ -3,15 +3,20 @@
 //! In a cluster, a node would build a broken store again from its peers, which hides how the store has failed. Here each
 //! start must find all flushed batches, and of the others a prefix.
 
+pub(super) mod configurations;
 mod model;
 mod operation;
+mod reads;
 mod run;
+pub(super) mod swarm;
+mod workload;
 
 use std::num::NonZeroU16;
 
 use engine::disk::Disk;
 use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
+use scenarios::StorageOptions;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
@@ -20,6 +25,7 @@ use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
+use self::configurations::Configurations;
 use super::alone::{self, Engine, Overrides, shrink_plan};
 use super::source::Source;
 use crate::hardware::disk::SimDisk;
@@ -50,6 +56,11 @@ pub struct Options {
     /// Whether all keys have the whole padding. Those that differ only in their last nine bytes are then versions of one key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub versioned: bool,
+    #[serde(default, skip_serializing_if = "Configurations::is_empty")]
+    configurations: Configurations,
+    /// Whether the disk is restored a few lives after damage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    undoes_damage: bool,
 }
 
 /// The most that a key is padded, in bytes.
@@ -59,9 +70,14 @@ const LONGEST_PADDING: u64 = 2_000;
 const VERSION_PADDING: u16 = storage::VERSION_BYTES as u16 - 1;
 
 impl Store {
-    /// Draws a scenario with faults of these classes. Without `operations`, the seed decides their number.
+    /// Draws a short scenario with one configuration, and faults of these classes. Without `operations`, the seed decides
+    /// their number.
     pub fn draw_with(seed: u64, classes: &[Class], operations: Option<usize>) -> Scenario {
-        draw_with(&Source::of_seed(seed), classes, operations)
+        let source = Source::of_seed(seed);
+        let random = &mut source.stream("store", 0);
+        let count = 20 + below(random, 140) as usize;
+        let keys = 8 << below(random, 9);
+        draw_plan(&source, classes, &workload::draw(random, operations.unwrap_or(count), keys))
     }
 
     /// Plays a scenario on any store, instead of the one that the scenario names.
@@ -103,6 +119,7 @@ impl System for Store {
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
         scenario.validate()?;
         scenario.options.engine.validate()?;
+        scenario.options.configurations.validate()?;
         Invalid::unless_within("options.key_padding", scenario.options.key_padding.into(), 0, LONGEST_PADDING)
     }
 
@@ -124,6 +141,7 @@ impl System for Store {
         rows.extend(scenario.options.group_keys.map(|keys| ("hashed".into(), format!("in groups of {keys} keys"))));
         rows.extend(scenario.options.versioned.then(|| ("versions".into(), "keys have one length".into())));
         rows.extend(scenario.rows());
+        rows.extend(scenario.options.configurations.rows());
         Description { name: Self::NAME, rows }
     }
 
@@ -140,7 +158,10 @@ impl System for Store {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        shrink_plan(shrinker, shrink_writes);
+        shrink_plan(shrinker, |shrinker| {
+            Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
+            shrink_writes(shrinker);
+        });
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -159,23 +180,48 @@ impl AsMut<Engine> for Options {
 }
 
 pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
-    overrides.restrict(draw_with(source, &overrides.classes(source, &Class::DESTRUCTIVE), overrides.ops))
+    let classes = overrides.classes(source, &Class::DESTRUCTIVE);
+    let mut plan = draw_plan(source, &classes, &[]);
+    let random = &mut source.stream("store", 0);
+    let keys = 16 << below(random, 9);
+    let per_life = 20 + below(random, 50) as usize;
+    let count = overrides.ops.unwrap_or_else(|| affordable_operations(&plan.options.engine));
+    let operations = workload::draw(random, count, keys);
+    plan.fill(&mut source.stream("rounds", 0), &classes, &operations, per_life);
+    plan.options.configurations = Configurations::draw(source, &mut plan, has_knob);
+    plan.options.undoes_damage = true;
+    overrides.restrict(plan)
 }
 
-fn draw_with(source: &Source, classes: &[Class], operations: Option<usize>) -> Scenario {
-    let random = &mut source.stream("store", 0);
-    let (count, keys) = (20 + below(random, 140) as usize, 8 << below(random, 9));
+/// How many operations take about a third of a CPU second.
+fn affordable_operations(engine: &Engine) -> usize {
+    let plain = match engine.storage {
+        StorageOptions::BTree { .. } => 1_200,
+        StorageOptions::Lsm { .. } => 1_500,
+        StorageOptions::BitCask { .. } | StorageOptions::Memory => 2_200,
+    };
+    if engine.encrypted { plain / 2 } else { plain }
+}
+
+fn has_knob(name: &str) -> bool {
+    ["btree.", "bitcask.", "lsm.", "memory."].iter().any(|layer| name.starts_with(layer))
+}
+
+fn draw_plan(source: &Source, classes: &[Class], operations: &[Operation]) -> Scenario {
     let versioned = chance(&mut source.stream("versions", 0), 250_000);
-    let key_padding = scaled(random, 600) as u16;
+    let key_padding = scaled(&mut source.stream("padding", 0), 600) as u16;
     let key_padding = if versioned { VERSION_PADDING } else { key_padding };
     let groups = &mut source.stream("groups", 0);
     let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
-    let has_knob = |name: &str| ["btree.", "bitcask.", "lsm."].iter().any(|layer| name.starts_with(layer));
-    let options =
-        |drive: &Drive| Options { engine: Engine::draw(source, drive, has_knob), key_padding, group_keys, versioned };
-    let mut operations = operation::draw(random, operations.unwrap_or(count), keys);
-    operation::draw_repeats(&mut source.stream("repeats", 0), &mut operations);
-    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, &operations)
+    let options = |drive: &Drive| Options {
+        engine: Engine::draw(source, drive, has_knob),
+        key_padding,
+        group_keys,
+        versioned,
+        configurations: Configurations::default(),
+        undoes_damage: false,
+    };
+    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, operations)
 }
 
 pub(super) fn adapter() -> Adapter<Store> {

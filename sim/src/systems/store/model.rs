@@ -1,4 +1,4 @@
-//! The model of a store: a map for the state after each batch, and which of these states is certainly durable.
+//! The model of a store: a map, what undoes each batch, and which of its states is certainly durable.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -12,6 +12,7 @@ const NAMED: usize = 5;
 
 pub(super) type State = BTreeMap<u16, Value>;
 
+#[derive(Clone)]
 pub(super) struct Model {
     key_padding: u16,
     /// See [`super::Options::group_keys`].
@@ -20,6 +21,7 @@ pub(super) struct Model {
     pub is_versioned: bool,
     /// The size of the disk's sectors, in bytes.
     sector: usize,
+    present: State,
     /// The empty state, and the one after each batch that may have been applied.
     versions: Vec<Version>,
     /// The position of the last version that is certainly durable.
@@ -28,14 +30,32 @@ pub(super) struct Model {
     closed: usize,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Version {
-    state: State,
+    /// The earlier values of the keys that the batch has changed.
+    replaced: BTreeMap<u16, Option<Value>>,
     /// The position that was durable when the batch was written, which its record in a log can tell. 0 if the batch changes
     /// nothing, because then it needs no record.
     vouches_for: usize,
     /// The random bytes of all new values so far. The log has at least as many.
     bytes: usize,
+}
+
+impl Version {
+    /// Turns the state after the batch into the one before it.
+    fn undo(&self, state: &mut State) {
+        for (&key, &value) in &self.replaced {
+            replace(state, key, value);
+        }
+    }
+}
+
+/// Sets or removes a key, and returns its earlier value.
+fn replace(state: &mut State, key: u16, value: Option<Value>) -> Option<Value> {
+    match value {
+        Some(value) => state.insert(key, value),
+        None => state.remove(&key),
+    }
 }
 
 /// What a store holds when it starts, from the best to the worst.
@@ -58,6 +78,7 @@ impl Model {
             group_keys: None,
             is_versioned: false,
             sector: sector as usize,
+            present: State::new(),
             versions: vec![Version::default()],
             flushed: 0,
             closed: 0,
@@ -73,6 +94,13 @@ impl Model {
         self.group_keys.map(|keys| [&[1], &(key / keys).to_be_bytes()[..], GROUP_END].concat())
     }
 
+    /// The pairs in the group of a key.
+    pub fn members(&self, key: u16) -> Vec<Pair> {
+        let keys = self.group_keys.map_or(1, NonZeroU16::get);
+        let first = key - key % keys;
+        self.present.range(first..=first.saturating_add(keys - 1)).map(|entry| self.pair(entry)).collect()
+    }
+
     /// The bytes of a key. Their length varies from key to key.
     pub fn key(&self, key: u16) -> Vec<u8> {
         let most = usize::from(self.key_padding);
@@ -85,7 +113,7 @@ impl Model {
     }
 
     pub fn present(&self) -> &State {
-        &self.versions[self.position()].state
+        &self.present
     }
 
     /// How many batches the present state has.
@@ -99,23 +127,21 @@ impl Model {
     }
 
     pub fn apply(&mut self, writes: &[Write]) {
-        let before = &self.versions[self.position()];
-        let mut state = before.state.clone();
+        let mut replaced = BTreeMap::new();
         for &Write { key, value } in writes {
-            match value {
-                Some(value) => state.insert(key, value),
-                None => state.remove(&key),
-            };
+            let earlier = replace(&mut self.present, key, value);
+            replaced.entry(key).or_insert(earlier);
         }
-        let new = state.iter().filter(|(key, value)| before.state.get(key) != Some(value));
-        let bytes = before.bytes + new.map(|(_, value)| value.random_bytes()).sum::<usize>();
-        let vouches_for = if state == before.state { 0 } else { self.flushed };
-        self.versions.push(Version { state, vouches_for, bytes });
+        replaced.retain(|key, earlier| self.present.get(key).copied() != *earlier);
+        let new = replaced.keys().filter_map(|key| self.present.get(key)).copied();
+        let bytes = self.versions[self.position()].bytes + new.map(Value::random_bytes).sum::<usize>();
+        let vouches_for = if replaced.is_empty() { 0 } else { self.flushed };
+        self.versions.push(Version { replaced, vouches_for, bytes });
     }
 
     /// Notes that the batches up to a position are durable.
     pub fn flush(&mut self, position: usize) {
-        self.flushed = position;
+        self.flushed = self.flushed.max(position);
     }
 
     /// Notes that all batches are durable, and that the store knows where they end.
@@ -138,16 +164,25 @@ impl Model {
 
     /// Compares all pairs of a store that has just started. If they are right, the model goes on from their state.
     pub fn recover(&mut self, pairs: &[Pair]) -> Recovered {
-        let matches = |Version { state, .. }: &Version| {
+        let matches = |state: &State| {
             let is_equal =
                 |((&key, value), pair): ((&u16, &Value), &Pair)| pair.1 == value.bytes() && pair.0 == self.key(key);
             state.len() == pairs.len() && state.iter().zip(pairs).all(is_equal)
         };
-        match self.versions.iter().rposition(matches) {
+        let mut state = self.present.clone();
+        let mut found = Some(self.position());
+        while let Some(position) = found
+            && !matches(&state)
+        {
+            self.versions[position].undo(&mut state);
+            found = position.checked_sub(1);
+        }
+        match found {
             None => Recovered::WrongData,
             Some(found) if found < self.flushed && self.is_vouched_for(found + 1) => Recovered::RolledBack,
             Some(found) if found < self.flushed => Recovered::LostLastFlush,
             Some(found) => {
+                self.present = state;
                 self.versions.truncate(found + 1);
                 // A store makes durable what its recovery has found, because others build on it.
                 self.flush(found);
@@ -157,7 +192,11 @@ impl Model {
     }
 
     pub fn flushed_pairs(&self) -> Vec<Pair> {
-        self.versions[self.flushed].state.iter().map(|entry| self.pair(entry)).collect()
+        let mut state = self.present.clone();
+        for version in self.versions[self.flushed + 1..].iter().rev() {
+            version.undo(&mut state);
+        }
+        state.iter().map(|entry| self.pair(entry)).collect()
     }
 }
 

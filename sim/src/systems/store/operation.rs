@@ -1,13 +1,12 @@
-//! What is done with a store, as data, and how a seed draws it.
+//! What is done with a store, as data.
 
 use std::fmt;
+use std::ops::Bound;
 use std::sync::LazyLock;
 
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
-
-use crate::hardware::draw::{Draw, below, chance};
 
 /// How many writes of a batch its text names.
 const NAMED: usize = 4;
@@ -43,6 +42,38 @@ pub enum Operation {
         to: u16,
         reverse: bool,
     },
+    /// Takes an item for each bit of `turns` from each kind of scan. A set bit takes it from the back.
+    ScanBothEnds {
+        from: Bound<u16>,
+        to: Bound<u16>,
+        turns: u16,
+    },
+    /// Finds the last key up to this one, in each way that needs no neighbours.
+    FindLast {
+        key: u16,
+    },
+    /// Reads the first block of a range.
+    FindRange {
+        first: u16,
+        last: u16,
+    },
+    /// Finds a block, and keeps it. It is read when the next one replaces it, or when the life has no more operations.
+    HoldBlock {
+        key: u16,
+        reverse: bool,
+    },
+    /// Begins a flush beside the following operations, or ends the one that is under way.
+    SlowFlush,
+    /// Begins or continues a checkpoint, by up to so many steps.
+    Checkpoint {
+        steps: u8,
+    },
+    /// Closes the store, which must stay usable.
+    Close,
+    /// A full disk gets space again.
+    FreeSpace,
+    /// An undamaged store checks its own structure.
+    Check,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,62 +118,9 @@ impl Operation {
     pub(super) fn writes(&self) -> &[Write] {
         match self {
             Self::Apply(writes) | Self::ApplyDuringFlush(writes) => writes,
-            Self::Flush
-            | Self::Compact
-            | Self::Shrink { .. }
-            | Self::Get { .. }
-            | Self::Find { .. }
-            | Self::Scan { .. } => &[],
+            _ => &[],
         }
     }
-}
-
-/// Draws operations on the keys below `keys`. The first one is a batch, so that every run writes.
-pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Operation> {
-    // With many deletions, pages merge and the tree gets lower.
-    let deletions_ppm = [100_000, 250_000, 600_000][below(random, 3) as usize];
-    let operation = |index| {
-        let (key, other, reverse) = (below(random, keys) as u16, below(random, keys) as u16, chance(random, 500_000));
-        match if index == 0 { 0 } else { below(random, 20) } {
-            0..10 => Operation::Apply(batch(random, keys, deletions_ppm)),
-            10 => Operation::ApplyDuringFlush(batch(random, keys, deletions_ppm)),
-            11..14 => Operation::Flush,
-            14 => Operation::Shrink { steps: 1 + (other % 24) as u8 },
-            15 => Operation::Compact,
-            16 => Operation::Get { key },
-            17 => Operation::Find { key, reverse },
-            _ => Operation::Scan { from: key.min(other), to: key.max(other), reverse },
-        }
-    };
-    (0..count).map(operation).collect()
-}
-
-/// Lets none, half or all of the values repeat.
-pub(super) fn draw_repeats(random: &mut impl Draw, operations: &mut [Operation]) {
-    let ppm = [0, 0, 500_000, 1_000_000][below(random, 4) as usize];
-    for operation in operations {
-        if let Operation::Apply(writes) | Operation::ApplyDuringFlush(writes) = operation {
-            for value in writes.iter_mut().filter_map(|write| write.value.as_mut()) {
-                value.repeats = chance(random, ppm);
-            }
-        }
-    }
-}
-
-/// A batch has random keys, or a run of neighbours, which fills or empties whole pages.
-fn batch(random: &mut impl Draw, keys: u64, deletions_ppm: u32) -> Vec<Write> {
-    let count = 1 << below(random, 7);
-    let run = chance(random, 300_000).then(|| (below(random, keys), chance(random, deletions_ppm)));
-    let write = |index| {
-        let (key, deletes) = match run {
-            Some((first, deletes)) => ((first + index) % keys, deletes),
-            None => (below(random, keys), chance(random, deletions_ppm)),
-        };
-        let longest = if chance(random, 25_000) { 9_000 } else { 400 };
-        let value = Value { start: random.draw() as u16, len: below(random, longest) as u16, repeats: false };
-        Write { key: key as u16, value: (!deletes).then_some(value) }
-    };
-    (0..count).map(write).collect()
 }
 
 impl fmt::Display for Operation {
@@ -157,6 +135,15 @@ impl fmt::Display for Operation {
             Self::Get { key } => write!(f, "get {key}"),
             Self::Find { key, reverse } => write!(f, "find from {key}{}", backwards(reverse)),
             Self::Scan { from, to, reverse } => write!(f, "scan {from}..{to}{}", backwards(reverse)),
+            Self::ScanBothEnds { from, to, .. } => write!(f, "scan {from:?} to {to:?} from both ends"),
+            Self::FindLast { key } => write!(f, "find the last key up to {key}"),
+            Self::FindRange { first, last } => write!(f, "find a block of {first}..={last}"),
+            Self::HoldBlock { key, reverse } => write!(f, "hold the block from {key}{}", backwards(reverse)),
+            Self::SlowFlush => f.write_str("begin or end a slow flush"),
+            Self::Checkpoint { steps } => write!(f, "checkpoint by {steps} steps"),
+            Self::Close => f.write_str("close, and go on"),
+            Self::FreeSpace => f.write_str("free space on the disk"),
+            Self::Check => f.write_str("check the structure"),
         }?;
         for Write { key, value } in self.writes().iter().take(NAMED) {
             match value {

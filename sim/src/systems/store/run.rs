@@ -2,16 +2,18 @@
 //!
 //! An error ends a life, as it ends a node, and needs a fault as its cause. Only a batch that finds the disk full leaves the
 //! store usable. After damage to durable data, a store may refuse to work, but must not answer wrongly.
+//! Damage excuses every later error, so a long run undoes it after a few lives, in the disk and in the model.
 
 use std::collections::VecDeque;
 use std::ops::Bound;
 
-use engine::storage::{Batch, Error, Pair, Storage, VERSION_BYTES, closed};
-use sim_core::machine::{Damage, Ending, Life, Machine};
+use engine::storage::{Batch, Checkpoint, Error, Flushing, Pair, Progress, Storage, VERSION_BYTES, closed};
+use sim_core::machine::{Damage, Ending, Fault, Life, Machine};
 use sim_core::tasks;
 
 use super::model::{Model, Recovered, differences};
 use super::operation::{Operation, Write};
+use super::reads::{self, Answers, HeldBlock, pair_at};
 use super::{Options, Scenario};
 use crate::hardware::disk::SimDisk;
 use crate::run::verdict::Verdict;
@@ -29,10 +31,13 @@ pub const LAST_FLUSH_LOST: &str = "last flush lost to damage";
 /// Counts the runs in which a misdirected write has taken earlier flushes too.
 pub const FLUSHES_LOST: &str = "flushes lost to a misdirected write";
 
+/// How many lives a store goes on with damage that is to be undone.
+const DAMAGED_LIVES: usize = 3;
+
 /// Why a life ends early.
 enum Stop {
     Failed(Error),
-    /// The run ends too. It passes if damage excuses a loss.
+    /// The run ends too, unless damage excuses a loss and is undone. With that excuse, the verdict is a pass.
     Judged(Verdict),
 }
 
@@ -48,7 +53,6 @@ pub(super) async fn run<S: Storage>(
     open: &dyn Fn(&Options, SimDisk) -> Result<S, Error>,
     check_structure: fn(&S) -> Result<(), Error>,
 ) -> Result<(), Verdict> {
-    scenarios::knobs::apply(&scenario.options.engine.knobs);
     let mut model =
         Model::new(scenario.options.key_padding, scenario.drive.device.sector).with_groups(scenario.options.group_keys);
     model.is_versioned = scenario.options.versioned;
@@ -56,40 +60,61 @@ pub(super) async fn run<S: Storage>(
     let last = Life { faults: Vec::new(), operations: Vec::new() };
     // What a life has not begun is left for the next one.
     let mut pending = VecDeque::new();
+    let mut options = scenario.options.clone();
+    // The model at the last image of the disk, and the index of the life that has ended then.
+    let mut saved: Option<(Model, usize)> = None;
     for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
         pending.extend(&life.operations);
+        options.engine = options.configurations.apply(&scenario.options.engine, &life.faults);
+        let is_last = index == scenario.lives.len();
         let disk = machine.begin_life(&life.faults);
-        let (mut store, result) = match open(&scenario.options, disk.clone()) {
+        let (mut store, result) = match open(&options, disk.clone()) {
             Ok(mut store) => {
-                let mut result = run.live(&mut store, &mut pending).await;
-                if index == scenario.lives.len() && machine.damage().is_none() {
+                let process =
+                    Process { disk: disk.clone(), check_structure, flush: None, checkpoint: None, block: None };
+                let mut result = run.live(&mut store, process, &mut pending).await;
+                if is_last && machine.damage().is_none() {
                     result = result.and_then(|()| Ok(check_structure(&store)?));
                 }
                 (Some(store), result)
             }
             Err(error) => (None, Err(Stop::Failed(error))),
         };
+        let has_lost_data = matches!(result, Err(Stop::Judged(Verdict::Pass)));
         match result {
             Ok(()) => {}
+            Err(Stop::Judged(Verdict::Pass)) if options.undoes_damage => {}
             Err(Stop::Judged(Verdict::Pass)) => return Ok(()),
             Err(Stop::Judged(verdict)) => return Err(verdict),
             Err(Stop::Failed(error)) => {
                 run.explain(&error)?;
-                if index == scenario.lives.len() {
+                if is_last {
                     machine.count_fault(REFUSED);
                 }
             }
         }
+        let is_damage = |fault: &Fault| matches!(fault, Fault::Damage { .. });
+        let mut faults = life.faults.clone();
+        if options.undoes_damage && machine.damage().is_some() {
+            // The model knows what one damage excuses. A second one could destroy the evidence of the first.
+            faults.retain(|fault| !is_damage(fault));
+        }
         let mut closed = Ok(());
-        machine.end_life(&life.faults, || match store.take().map(|mut store| store.close()) {
-            Some(Err(error)) => closed = run.explain(&error),
-            Some(Ok(())) if !machine.has_failed() && !machine.is_short_of_space() && has_marker(&disk) => {
-                run.model.close();
+        machine.end_life(&faults, || {
+            closed = store.take().map_or(Ok(()), |store| run.close(store, &disk));
+            if options.undoes_damage && faults.iter().any(is_damage) {
+                disk.save_image();
+                saved = Some((run.model.clone(), index));
             }
-            Some(Ok(())) | None => {}
         });
         closed?;
-        if disk.counters().misdirected_writes > 0 {
+        if machine.damage().is_none() {
+            continue;
+        }
+        if let Some((model, _)) = saved.take_if(|(_, since)| has_lost_data || index >= *since + DAMAGED_LIVES) {
+            machine.undo_damage();
+            run.model = model;
+        } else if disk.counters().misdirected_writes > 0 {
             run.model.forget_close();
         }
     }
@@ -99,6 +124,15 @@ pub(super) async fn run<S: Storage>(
 /// Whether the engine notes a clean shutdown. Other engines promise nothing when they are closed.
 fn has_marker(disk: &SimDisk) -> bool {
     disk.files().iter().any(|(path, _)| path.rsplit('/').next().and_then(closed::label).is_some())
+}
+
+/// What the operations of one life share. Work that is under way has the position at which it began.
+struct Process<S> {
+    disk: SimDisk,
+    check_structure: fn(&S) -> Result<(), Error>,
+    flush: Option<(Flushing, usize)>,
+    checkpoint: Option<(Checkpoint, usize)>,
+    block: Option<HeldBlock>,
 }
 
 struct Run<'a> {
@@ -117,10 +151,27 @@ impl Run<'_> {
         Err(Verdict::Safety(self.machine.finding("errors", "no-cause", message, Vec::new())))
     }
 
-    async fn live(&mut self, store: &mut impl Storage, pending: &mut VecDeque<&Operation>) -> Result<(), Stop> {
+    fn close(&mut self, mut store: impl Storage, disk: &SimDisk) -> Result<(), Verdict> {
+        let result = store.close();
+        drop(store);
+        if let Err(error) = result {
+            return self.explain(&error);
+        }
+        if !self.machine.has_failed() && !self.machine.is_short_of_space() && has_marker(disk) {
+            self.model.close();
+        }
+        Ok(())
+    }
+
+    async fn live<S: Storage>(
+        &mut self,
+        store: &mut S,
+        mut process: Process<S>,
+        pending: &mut VecDeque<&Operation>,
+    ) -> Result<(), Stop> {
         self.recover(store)?;
         while let Some(operation) = pending.pop_front() {
-            let result = self.operate(store, operation);
+            let result = self.operate(store, &mut process, operation);
             tasks::sleep_ns(self.machine.take_busy_ns()).await;
             let (ending, how) = match &result {
                 Ok(Ending::Committed) => (Ending::Committed, format!("batch {}", self.model.position())),
@@ -132,6 +183,7 @@ impl Run<'_> {
             self.machine.operation(ending, format!("{operation}: {how}"));
             result?;
         }
+        self.read_held(process.block.take())?;
         let expected: Vec<Pair> = self.model.present().iter().map(|entry| self.model.pair(entry)).collect();
         self.compare("a scan of everything", &everything(store)?, &expected)?;
         let mut keys: Vec<u16> = self.model.present().keys().copied().collect();
@@ -172,10 +224,14 @@ impl Run<'_> {
         Err(self.wrong(RECOVERY, anomaly, message, differences(&pairs, &self.model.flushed_pairs())))
     }
 
-    fn operate(&mut self, store: &mut impl Storage, operation: &Operation) -> Result<Ending, Stop> {
-        let (model, position) = (&self.model, self.model.position());
-        let state = model.present();
-        let (found, expected): (Vec<Pair>, Vec<_>) = match *operation {
+    fn operate<S: Storage>(
+        &mut self,
+        store: &mut S,
+        process: &mut Process<S>,
+        operation: &Operation,
+    ) -> Result<Ending, Stop> {
+        let position = self.model.position();
+        match *operation {
             Operation::Apply(ref writes) => return self.apply(store, writes),
             Operation::ApplyDuringFlush(ref writes) => {
                 let flushing = store.flushing();
@@ -187,43 +243,82 @@ impl Run<'_> {
             Operation::Flush => {
                 store.flush()?;
                 self.model.flush(position);
-                return Ok(Ending::Answered);
             }
-            Operation::Compact => return Ok(store.compact_step().map(|_| Ending::Answered)?),
-            Operation::Shrink { steps } => {
-                return match (0..steps).try_for_each(|_| store.shrink_step().map(drop)) {
-                    Err(error) if !error.is_full() => Err(error.into()),
-                    _ => Ok(Ending::Answered),
-                };
+            Operation::SlowFlush => match process.flush.take() {
+                Some((flush, began)) => {
+                    flush()?;
+                    self.model.flush(began);
+                }
+                None => process.flush = store.flushing().map(|flush| (flush, position)),
+            },
+            Operation::Compact => store.compact_step().map(drop)?,
+            Operation::Shrink { steps } => match (0..steps).try_for_each(|_| store.shrink_step().map(drop)) {
+                Err(error) if !error.is_full() => return Err(error.into()),
+                _ => {}
+            },
+            Operation::Checkpoint { steps } => self.checkpoint(store, process, steps)?,
+            Operation::Close => store.close()?,
+            Operation::FreeSpace => process.disk.set_capacity(None),
+            Operation::Check if self.machine.damage().is_some() => {}
+            Operation::Check => (process.check_structure)(store)?,
+            Operation::HoldBlock { key, reverse } => {
+                let block = HeldBlock::find(store, &self.model, key, reverse)?;
+                self.read_held(process.block.replace(block))?;
             }
             Operation::Get { key } => {
                 self.look_up_group(store, key)?;
                 self.look_up_version(store, key)?;
-                let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
-                (Vec::from_iter(found), Vec::from_iter(state.get_key_value(&key)))
+                self.judge(operation, &[reads::get(store, &self.model, key)?])?;
             }
             Operation::Find { key, reverse } => {
-                let found = match store.find(&model.key(key), reverse)? {
-                    Some((block, at)) => vec![(block.key(at).to_vec(), block.value(at)?.into_owned())],
-                    None => Vec::new(),
-                };
-                (
-                    found,
-                    Vec::from_iter(if reverse { state.range(..=key).next_back() } else { state.range(key..).next() }),
-                )
+                self.judge(operation, &[reads::find(store, &self.model, key, reverse)?])?;
+            }
+            Operation::FindLast { key } => self.judge(operation, &reads::find_last(store, &self.model, key)?)?,
+            Operation::FindRange { first, last } => {
+                self.judge(operation, &[reads::find_range(store, &self.model, first, last)?])?;
             }
             Operation::Scan { from, to, reverse } => {
-                let scan = store.scan((Bound::Included(model.key(from)), Bound::Excluded(model.key(to))));
-                let expected = state.range(from..to.max(from));
-                if reverse {
-                    (scan.rev().collect::<Result<_, _>>()?, expected.rev().collect())
-                } else {
-                    (scan.collect::<Result<_, _>>()?, expected.collect())
-                }
+                self.judge(operation, &[reads::scan(store, &self.model, from, to, reverse)?])?;
             }
-        };
-        let expected: Vec<Pair> = expected.into_iter().map(|entry| model.pair(entry)).collect();
-        self.compare(&operation.to_string(), &found, &expected).map(|()| Ending::Answered)
+            Operation::ScanBothEnds { from, to, turns } => {
+                self.judge(operation, &reads::scan_both_ends(store, &self.model, (from, to), turns)?)?;
+            }
+        }
+        Ok(Ending::Answered)
+    }
+
+    fn checkpoint<S: Storage>(&mut self, store: &mut S, process: &mut Process<S>, steps: u8) -> Result<(), Error> {
+        let (mut checkpoint, began) =
+            process.checkpoint.take().unwrap_or((Checkpoint::default(), self.model.position()));
+        for _ in 0..steps {
+            match store.checkpoint_step(&mut checkpoint) {
+                Ok(Progress::Done) => {
+                    self.model.flush(began);
+                    return Ok(());
+                }
+                Ok(_) => {}
+                Err(error) if error.is_full() && self.machine.is_short_of_space() => return Ok(()),
+                Err(error) => return Err(error),
+            }
+        }
+        process.checkpoint = Some((checkpoint, began));
+        Ok(())
+    }
+
+    fn read_held(&self, block: Option<HeldBlock>) -> Result<(), Stop> {
+        let Some(block) = block else { return Ok(()) };
+        let Answers { found, expected } = block.read()?;
+        self.machine.compared(READS, 1 + expected.len());
+        if found == expected {
+            return Ok(());
+        }
+        let message = "a held block does not have the pairs of the time when it was found".to_owned();
+        Err(self.wrong(READS, "wrong-data", message, differences(&found, &expected)))
+    }
+
+    fn judge(&self, read: &Operation, answers: &[Answers]) -> Result<(), Stop> {
+        let read = read.to_string();
+        answers.iter().try_for_each(|Answers { found, expected }| self.compare(&read, found, expected))
     }
 
     fn apply(&mut self, store: &mut impl Storage, writes: &[Write]) -> Result<Ending, Stop> {
@@ -245,10 +340,7 @@ impl Run<'_> {
         let Some(stem) = wanted.len().checked_sub(VERSION_BYTES).filter(|_| self.model.is_versioned) else {
             return Ok(());
         };
-        let found = match store.find_version(&wanted)? {
-            Some((block, at)) => Some((block.key(at).to_vec(), block.value(at)?.into_owned())),
-            None => None,
-        };
+        let found = store.find_version(&wanted)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
         let expected = self.model.present().range(..=key).next_back().map(|entry| self.model.pair(entry));
         let [found, expected] = [found, expected].map(|pair| pair.filter(|(key, _)| key.starts_with(&wanted[..stem])));
         self.compare(&format!("a lookup of the version {key}"), found.as_slice(), expected.as_slice())
@@ -259,10 +351,8 @@ impl Run<'_> {
         let Some(group) = self.model.group(key) else { return Ok(()) };
         // A group with very many pairs is left to scans.
         let Some(block) = store.find_equal(&group)? else { return Ok(()) };
-        let pair = |at| Ok((block.key(at).to_vec(), block.value(at)?.into_owned()));
-        let found: Vec<Pair> = (0..block.len()).map(pair).collect::<Result<_, Error>>()?;
-        let members = self.model.present().iter().filter(|(key, _)| self.model.group(**key).as_ref() == Some(&group));
-        let expected: Vec<Pair> = members.map(|entry| self.model.pair(entry)).collect();
+        let found: Vec<Pair> = (0..block.len()).map(|at| pair_at(&block, at)).collect::<Result<_, Error>>()?;
+        let expected = self.model.members(key);
         self.compare(&format!("a lookup of the group of {key}"), &found, &expected)
     }
 

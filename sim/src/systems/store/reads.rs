@@ -1,0 +1,128 @@
+//! The ways to read a store. Each returns what the store has found beside what the model expects.
+
+use std::ops::{Bound, RangeBounds as _};
+
+use engine::storage::{Block, Entry, Error, Pair, Storage};
+
+use super::model::Model;
+
+pub(super) struct Answers {
+    pub found: Vec<Pair>,
+    pub expected: Vec<Pair>,
+}
+
+/// A block that a reader keeps while the store changes.
+pub(super) struct HeldBlock {
+    block: Option<Block>,
+    /// From the pair that was found on, in the direction of the reader.
+    positions: Vec<usize>,
+    expected: Vec<Pair>,
+}
+
+impl HeldBlock {
+    pub fn find(store: &impl Storage, model: &Model, key: u16, reverse: bool) -> Result<Self, Error> {
+        let found = store.find(&model.key(key), reverse)?;
+        let positions: Vec<usize> = match &found {
+            Some((_, at)) if reverse => (0..=*at).rev().collect(),
+            Some((block, at)) => (*at..block.len()).collect(),
+            None => Vec::new(),
+        };
+        let count = positions.len().max(1);
+        let expected = if reverse {
+            model.present().range(..=key).rev().take(count).map(|entry| model.pair(entry)).collect()
+        } else {
+            model.present().range(key..).take(count).map(|entry| model.pair(entry)).collect()
+        };
+        Ok(Self { block: found.map(|(block, _)| block), positions, expected })
+    }
+
+    pub fn read(self) -> Result<Answers, Error> {
+        let found = match &self.block {
+            Some(block) => self.positions.iter().map(|at| pair_at(block, *at)).collect::<Result<_, _>>()?,
+            None => Vec::new(),
+        };
+        Ok(Answers { found, expected: self.expected })
+    }
+}
+
+pub(super) fn pair_at(block: &Block, at: usize) -> Result<Pair, Error> {
+    Ok((block.key(at).to_vec(), block.value(at)?.into_owned()))
+}
+
+pub(super) fn get(store: &impl Storage, model: &Model, key: u16) -> Result<Answers, Error> {
+    let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
+    let expected = model.present().get_key_value(&key).map(|entry| model.pair(entry));
+    Ok(Answers { found: Vec::from_iter(found), expected: Vec::from_iter(expected) })
+}
+
+pub(super) fn find(store: &impl Storage, model: &Model, key: u16, reverse: bool) -> Result<Answers, Error> {
+    let found = store.find(&model.key(key), reverse)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
+    let state = model.present();
+    let expected = if reverse { state.range(..=key).next_back() } else { state.range(key..).next() };
+    Ok(Answers { found: Vec::from_iter(found), expected: Vec::from_iter(expected.map(|entry| model.pair(entry))) })
+}
+
+pub(super) fn scan(store: &impl Storage, model: &Model, from: u16, to: u16, reverse: bool) -> Result<Answers, Error> {
+    let found = store.scan((Bound::Included(model.key(from)), Bound::Excluded(model.key(to))));
+    let expected = model.present().range(from..to.max(from)).map(|entry| model.pair(entry));
+    Ok(if reverse {
+        Answers { found: found.rev().collect::<Result<_, _>>()?, expected: expected.rev().collect() }
+    } else {
+        Answers { found: found.collect::<Result<_, _>>()?, expected: expected.collect() }
+    })
+}
+
+/// A block may end anywhere after its first pair, but must have no gap.
+pub(super) fn find_range(store: &impl Storage, model: &Model, first: u16, last: u16) -> Result<Answers, Error> {
+    let last = last.max(first);
+    let last_key = model.key(last);
+    let mut found = Vec::new();
+    if let Some((block, at)) = store.find_range(&model.key(first), &last_key, usize::from(last - first))? {
+        for position in at..block.up_to(&last_key) {
+            found.push(pair_at(&block, position)?);
+        }
+    }
+    let expected = model.present().range(first..=last).take(found.len().max(1));
+    Ok(Answers { found, expected: expected.map(|entry| model.pair(entry)).collect() })
+}
+
+pub(super) fn find_last(store: &impl Storage, model: &Model, key: u16) -> Result<[Answers; 2], Error> {
+    let wanted = model.key(key);
+    let of_block = store.find_last(&wanted)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
+    let of_entry = store.last_up_to(&wanted)?.map(|entry| pair_of(store, entry)).transpose()?;
+    let expected = Vec::from_iter(model.present().range(..=key).next_back().map(|entry| model.pair(entry)));
+    Ok([of_block, of_entry].map(|found| Answers { found: Vec::from_iter(found), expected: expected.clone() }))
+}
+
+pub(super) fn scan_both_ends(
+    store: &impl Storage,
+    model: &Model,
+    bounds: (Bound<u16>, Bound<u16>),
+    turns: u16,
+) -> Result<[Answers; 3], Error> {
+    let range = || (bounds.0.map(|key| model.key(key)), bounds.1.map(|key| model.key(key)));
+    let within = model.present().iter().filter(|(key, _)| bounds.contains(*key));
+    let expected: Vec<Pair> = in_turns(within, turns).map(|entry| model.pair(entry)).collect();
+    let pairs: Vec<Pair> = in_turns(store.scan(range()), turns).collect::<Result<_, _>>()?;
+    let entries: Vec<Entry<'_>> = in_turns(store.entries(range()), turns).collect::<Result<_, _>>()?;
+    let entries: Vec<Pair> = entries.into_iter().map(|entry| pair_of(store, entry)).collect::<Result<_, _>>()?;
+    let keys: Vec<Vec<u8>> = in_turns(store.scan_keys(range()), turns).collect::<Result<_, _>>()?;
+    let of_keys = Answers {
+        found: keys.into_iter().map(|key| (key, Vec::new())).collect(),
+        expected: expected.iter().map(|(key, _)| (key.clone(), Vec::new())).collect(),
+    };
+    Ok([Answers { found: pairs, expected: expected.clone() }, Answers { found: entries, expected }, of_keys])
+}
+
+fn in_turns<T>(mut items: impl DoubleEndedIterator<Item = T>, turns: u16) -> impl Iterator<Item = T> {
+    (0..u16::BITS).map_while(move |bit| if (turns >> bit) & 1 == 1 { items.next_back() } else { items.next() })
+}
+
+/// Reads the value, unless the entry has it.
+fn pair_of(store: &impl Storage, entry: Entry<'_>) -> Result<Pair, Error> {
+    let value = match entry.value {
+        Some(value) => value.to_vec(),
+        None => store.get(&entry.key)?.unwrap_or_default(),
+    };
+    Ok((entry.key.into_owned(), value))
+}

@@ -1,0 +1,191 @@
+//! Draws the operations on a store, in phases. Each has its own mix of operations, range of keys and size of values.
+//!
+//! So a store grows, is overwritten at a hot spot, loses most of its keys, and grows again into the freed space.
+
+use std::ops::Bound;
+
+use super::operation::{Operation, Value, Write};
+use super::swarm::{Swarm, choose};
+use crate::hardware::draw::{Draw, MILLION, below, chance};
+
+#[derive(Clone, Copy)]
+enum Kind {
+    Apply,
+    ApplyDuringFlush,
+    DeleteRange,
+    Flush,
+    SlowFlush,
+    Compact,
+    Shrink,
+    Checkpoint,
+    Close,
+    FreeSpace,
+    Check,
+    Read,
+    HoldBlock,
+}
+
+const FIXED: [(Kind, usize); 2] = [(Kind::Apply, 44), (Kind::Read, 8)];
+
+const VARIED: [(Kind, usize); 12] = [
+    (Kind::ApplyDuringFlush, 3),
+    (Kind::DeleteRange, 1),
+    (Kind::Flush, 10),
+    (Kind::SlowFlush, 5),
+    (Kind::Compact, 5),
+    (Kind::Shrink, 5),
+    (Kind::Checkpoint, 4),
+    (Kind::Close, 1),
+    (Kind::FreeSpace, 1),
+    (Kind::Check, 1),
+    (Kind::Read, 16),
+    (Kind::HoldBlock, 4),
+];
+
+/// Bounds of the length of a value, and of the bits in the size of a batch. Long values come in small batches.
+const SIZES: [(u64, u64); 7] = [(2, 7), (24, 8), (100, 7), (400, 2), (400, 7), (400, 7), (2_500, 4)];
+
+/// Where a run of neighbouring keys begins.
+#[derive(Clone, Copy)]
+enum Order {
+    Random,
+    Ascending,
+    Descending,
+}
+
+struct Phase {
+    kinds: Swarm<Kind>,
+    first_key: u64,
+    keys: u64,
+    order: Order,
+    /// How many keys the runs of this phase have had.
+    written: u64,
+    /// The share of batches that are runs, which fill or empty whole pages.
+    runs_ppm: u32,
+    deletions_ppm: u32,
+    repeats_ppm: u32,
+    longest_value: u64,
+    batch_bits: u64,
+}
+
+/// Draws operations on the keys below `keys`. The first one is a batch, so that every run writes.
+pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Operation> {
+    let mut phase = Phase::draw(random, keys);
+    // An empty store has nothing to delete.
+    phase.deletions_ppm = 100_000;
+    let operation = |index| {
+        if chance(random, MILLION / 60) {
+            phase = Phase::draw(random, keys);
+        }
+        let kind = if index == 0 { Kind::Apply } else { phase.kinds.choose(random) };
+        phase.operation(random, kind)
+    };
+    (0..count).map(operation).collect()
+}
+
+impl Phase {
+    fn draw(random: &mut impl Draw, all_keys: u64) -> Self {
+        let keys = all_keys.div_ceil(choose(random, &[1, 1, 1, 2, 8, 64]));
+        let (longest_value, batch_bits) = choose(random, &SIZES);
+        Self {
+            kinds: Swarm::draw(random, &FIXED, &VARIED),
+            first_key: below(random, all_keys - keys + 1),
+            keys,
+            order: choose(random, &[Order::Random, Order::Random, Order::Ascending, Order::Descending]),
+            written: 0,
+            runs_ppm: choose(random, &[0, 300_000, 300_000, MILLION]),
+            deletions_ppm: choose(random, &[0, 100_000, 100_000, 250_000, 600_000, 950_000]),
+            repeats_ppm: choose(random, &[0, 0, 500_000, MILLION]),
+            longest_value,
+            batch_bits,
+        }
+    }
+
+    fn operation(&mut self, random: &mut impl Draw, kind: Kind) -> Operation {
+        match kind {
+            Kind::Apply => Operation::Apply(self.batch(random)),
+            Kind::ApplyDuringFlush => Operation::ApplyDuringFlush(self.batch(random)),
+            Kind::DeleteRange => {
+                let first = if chance(random, 500_000) { self.first_key as u16 } else { self.key(random) };
+                let keys = (first..(self.first_key + self.keys) as u16).take(1_024);
+                Operation::Apply(keys.map(|key| Write { key, value: None }).collect())
+            }
+            Kind::Flush => Operation::Flush,
+            Kind::SlowFlush => Operation::SlowFlush,
+            Kind::Compact => Operation::Compact,
+            Kind::Shrink => Operation::Shrink { steps: choose(random, &[1, 1, 2, 3, 6, 12, 24, 48]) },
+            Kind::Checkpoint => Operation::Checkpoint { steps: choose(random, &[1, 1, 2, 8]) },
+            Kind::Close => Operation::Close,
+            Kind::FreeSpace => Operation::FreeSpace,
+            Kind::Check => Operation::Check,
+            Kind::Read => self.read(random),
+            Kind::HoldBlock => Operation::HoldBlock { key: self.key(random), reverse: chance(random, 500_000) },
+        }
+    }
+
+    fn key(&self, random: &mut impl Draw) -> u16 {
+        (self.first_key + below(random, self.keys)) as u16
+    }
+
+    fn read(&self, random: &mut impl Draw) -> Operation {
+        let key = self.key(random);
+        let widest = choose(random, &[4, 32, 512]);
+        let to = key + 1 + below(random, widest) as u16;
+        let reverse = chance(random, 500_000);
+        match below(random, 7) {
+            0 | 1 => Operation::Get { key },
+            2 => Operation::Find { key, reverse },
+            3 => Operation::FindLast { key },
+            4 => Operation::FindRange { first: key, last: to },
+            5 => Operation::Scan { from: key, to, reverse },
+            _ => {
+                Operation::ScanBothEnds { from: bound(random, key), to: bound(random, to), turns: random.draw() as u16 }
+            }
+        }
+    }
+
+    fn batch(&mut self, random: &mut impl Draw) -> Vec<Write> {
+        let count: u64 = 1 << below(random, self.batch_bits);
+        let run = chance(random, self.runs_ppm).then(|| self.begin_run(random, count));
+        let run_deletes = chance(random, self.deletions_ppm);
+        let write = |index: u64| {
+            let (key, deletes) = match run {
+                Some(start) => ((self.first_key + (start + index) % self.keys) as u16, run_deletes),
+                None => (self.key(random), chance(random, self.deletions_ppm)),
+            };
+            Write { key, value: (!deletes).then(|| self.value(random)) }
+        };
+        (0..count).map(write).collect()
+    }
+
+    /// Returns how far from the first key a run begins.
+    fn begin_run(&mut self, random: &mut impl Draw, count: u64) -> u64 {
+        self.written += count;
+        match self.order {
+            Order::Random => below(random, self.keys),
+            Order::Ascending => self.written - count,
+            Order::Descending => self.keys - self.written % self.keys,
+        }
+    }
+
+    fn value(&self, random: &mut impl Draw) -> Value {
+        let longest = match below(random, 2_000) {
+            0 => u64::from(u16::MAX),
+            1..30 => 9_000,
+            _ => self.longest_value,
+        };
+        Value {
+            start: random.draw() as u16,
+            len: below(random, longest) as u16,
+            repeats: chance(random, self.repeats_ppm),
+        }
+    }
+}
+
+fn bound(random: &mut impl Draw, key: u16) -> Bound<u16> {
+    match below(random, 5) {
+        0 => Bound::Unbounded,
+        1 | 2 => Bound::Included(key),
+        _ => Bound::Excluded(key),
+    }
+}
