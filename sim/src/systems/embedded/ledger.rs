@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::counter;
 use super::operation::{Change, filler};
 
 /// Compares which transactions a snapshot has.
@@ -45,6 +46,10 @@ pub(super) struct Ledger {
     journals: BTreeSet<Ids>,
     /// The values that the sequence has given.
     numbers: BTreeSet<u64>,
+    /// The values of the counter that were acknowledged.
+    counts: BTreeSet<u64>,
+    /// By transaction: the loads whose items it deletes.
+    unloads: BTreeMap<u64, Vec<u64>>,
 }
 
 impl Ledger {
@@ -76,6 +81,34 @@ impl Ledger {
             return Err(broken(COMMITS, "unreserved-number", message));
         }
         Ok(())
+    }
+
+    /// Notes a value of the counter, and checks what a read has found after it.
+    pub fn count(&mut self, value: u64, found: &[u64]) -> Result<(), Broken> {
+        if !self.counts.insert(value) {
+            return Err(broken(COMMITS, "wrong-counter", format!("the counter reaches {value} a second time")));
+        }
+        if !counter::has_reached(found, value) {
+            return Err(broken(
+                COMMITS,
+                "wrong-counter",
+                format!("after {value}, the counter has the values {found:?}"),
+            ));
+        }
+        Ok(())
+    }
+
+    /// Lets a transaction delete every second load that is left. They are promised, so it sees them in any order of commits.
+    pub fn choose_unloaded(&mut self, id: u64) -> Vec<u64> {
+        let gone = self.unloaded_by(&self.promised);
+        let is_load = |id: &u64| matches!(self.possible.get(id), Some(Some(Change::Load { .. })));
+        let loads: Vec<u64> = self.promised.difference(&gone).copied().filter(is_load).step_by(2).collect();
+        self.unloads.insert(id, loads.clone());
+        loads
+    }
+
+    fn unloaded_by(&self, transactions: &Ids) -> Ids {
+        transactions.iter().filter_map(|id| self.unloads.get(id)).flatten().copied().collect()
     }
 
     pub fn promised(&self) -> Ids {
@@ -112,8 +145,9 @@ impl Ledger {
         let changes: Vec<(u64, Change)> = journal.iter().filter_map(|id| Some((*id, self.possible[id]?))).collect();
         let balance = |account| changes.iter().map(|(_, change)| change.adds_to(account)).sum::<i64>();
         let balances: Rows = (0..accounts).map(|account| (account.into(), balance(account))).collect();
-        let items: Rows =
-            changes.iter().flat_map(|(id, change)| change.items(*id)).map(|item| (item, filler(item))).collect();
+        let gone = self.unloaded_by(journal);
+        let left = changes.iter().filter(|(id, _)| !gone.contains(id));
+        let items: Rows = left.flat_map(|(id, change)| change.items(*id)).map(|item| (item, filler(item))).collect();
         compare("accounts", &snapshot.accounts, &balances)?;
         compare("the index of accounts", &snapshot.accounts_by_index, &balances)?;
         compare("items", &snapshot.items, &items)?;
@@ -124,6 +158,12 @@ impl Ledger {
         self.journals.insert(journal.clone());
         Ok([journal.len(), 2 * balances.len() + items.len()])
     }
+}
+
+/// Compares the journals of two reads of one snapshot.
+pub(super) fn check_repeated(first: &Ids, second: &Ids) -> Result<(), Broken> {
+    let Some(id) = first.symmetric_difference(second).next() else { return Ok(()) };
+    Err(broken(COMMITS, "changed-snapshot", format!("only one of two reads of the same snapshot has T{id}")))
 }
 
 /// Compares rows in any order with those that are expected, which are sorted.

@@ -5,9 +5,12 @@
 //! transactions that spill into the store, and a store as the only durable copy. The seed decides at each latch which thread
 //! goes on.
 
+mod audit;
+mod counter;
 mod ledger;
 mod operation;
 mod run;
+mod workload;
 
 use engine::probe::Probe;
 use serde::{Deserialize, Serialize};
@@ -20,6 +23,7 @@ use sim_core::{Description, Played, Purpose, System};
 
 use super::alone::{self, Engine, Overrides, shrink_plan};
 use super::source::Source;
+use super::store::configurations::Configurations;
 use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
@@ -53,6 +57,11 @@ pub struct Options {
     /// The memory for the results of queries. Without a value, none are cached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub result_cache_bytes: Option<u32>,
+    /// Whether audits read the growing tables row by row. A whole result must fit into `memory`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    streams: bool,
+    #[serde(default, skip_serializing_if = "Configurations::is_empty")]
+    configurations: Configurations,
 }
 
 impl System for Embedded {
@@ -69,9 +78,10 @@ impl System for Embedded {
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
-        let Options { engine, accounts, memory, history: _, result_cache_bytes: _ } = &scenario.options;
+        let Options { engine, accounts, memory, configurations, .. } = &scenario.options;
         scenario.validate()?;
         engine.validate()?;
+        configurations.validate()?;
         Invalid::unless_within("options.accounts", (*accounts).into(), 1, MAX_ACCOUNTS)?;
         Invalid::unless_within("options.memory", (*memory).into(), LEAST_MEMORY, u32::MAX.into())?;
         for (life, operations) in scenario.lives.iter().map(|life| &life.operations).enumerate() {
@@ -96,14 +106,14 @@ impl System for Embedded {
     }
 
     fn describe(scenario: &Scenario) -> Description {
-        let Options { engine, accounts, history, memory, result_cache_bytes } = &scenario.options;
+        let Options { engine, accounts, history, memory, result_cache_bytes, configurations, .. } = &scenario.options;
         let cache = result_cache_bytes.map_or(String::new(), |bytes| format!(", {bytes} bytes of results cached"));
         let (threads, memory) = (threads(scenario), number((*memory).into()));
         let database = format!(
             "{threads} threads, {accounts} accounts, a history of {history} commits, {memory} bytes for a statement{cache}"
         );
         let rows = [("database".into(), database)].into_iter().chain(engine.rows()).chain(scenario.rows());
-        Description { name: Self::NAME, rows: rows.collect() }
+        Description { name: Self::NAME, rows: rows.chain(configurations.rows()).collect() }
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
@@ -119,7 +129,10 @@ impl System for Embedded {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        shrink_plan(shrinker, simplify);
+        shrink_plan(shrinker, |shrinker| {
+            Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
+            simplify(shrinker);
+        });
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -139,29 +152,29 @@ impl AsMut<Engine> for Options {
 
 pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let random = &mut source.stream("embedded", 0);
-    let (count, threads, accounts) = (15 + below(random, 60) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
-    let history = scaled(random, 30) as u32;
+    let (count, threads, accounts) = (180 + below(random, 80) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
+    let history = scaled(random, 120) as u32;
     let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
     let cache = &mut source.stream("result cache", 0);
     let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
-    let has_knob = |name: &str| {
-        !["node.", "postgres.", "raft.", "snapshot.", "memory."].iter().any(|layer| name.starts_with(layer))
-    };
+    let has_knob =
+        |name: &str| !["node.", "postgres.", "raft.", "snapshot."].iter().any(|layer| name.starts_with(layer));
     let options = |drive: &Drive| Options {
         engine: Engine::draw(source, drive, has_knob),
         accounts: accounts as u16,
         history,
         memory,
         result_cache_bytes,
+        streams: u64::from(memory) == LEAST_MEMORY,
+        configurations: Configurations::default(),
     };
-    let operations = operation::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
-    overrides.restrict(Plan::draw_from(
-        source.seed(),
-        |name| source.stream(name, 0),
-        &overrides.classes(source, &[]),
-        options,
-        &operations,
-    ))
+    let per_life = 12 + below(random, 30) as usize;
+    let operations = workload::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
+    let classes = overrides.classes(source, &[]);
+    let mut plan: Scenario = Plan::draw_from(source.seed(), |name| source.stream(name, 0), &classes, options, &[]);
+    plan.fill(&mut source.stream("rounds", 0), &classes, &operations, per_life);
+    plan.options.configurations = Configurations::draw(source, &mut plan, has_knob);
+    overrides.restrict(plan)
 }
 
 pub(super) fn adapter() -> Adapter<Embedded> {

@@ -1,4 +1,4 @@
-//! What threads do with the embedded database: as data, as SQL, and how a seed draws it.
+//! What threads do with the embedded database: as data, and as SQL.
 //!
 //! Each transaction that writes adds its id to the table `journal`, and all changes commute. So the journal of a snapshot
 //! says exactly what the other tables must hold, in whatever order the transactions have committed.
@@ -6,8 +6,6 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-
-use crate::hardware::draw::{Draw, below, chance};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +36,16 @@ pub enum Action {
     Number,
     /// CHECKPOINT and VACUUM FULL, beside the transactions of the other threads.
     Vacuum,
+    /// A plain VACUUM, which keeps the history.
+    Collect,
+    Checkpoint,
+    /// An audit in a second session, whose transaction stays open. It reads again when the thread holds the next snapshot, or
+    /// has no more operations.
+    HoldSnapshot,
+    /// Repeats the last such audit with AS OF SYSTEM TIME, even if that was in an earlier life. Then audits the present position.
+    AuditPast,
+    /// Increments a counter in the keys and values.
+    Count,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +66,13 @@ pub enum Change {
     Load {
         rows: u8,
     },
+    /// Deletes the items of some loads that have certainly committed.
+    Unload,
+    /// Raises twice. In between, it writes in nested savepoints until a statement fails halfway, and rolls that back.
+    RaiseAroundError {
+        first: u16,
+        amount: u8,
+    },
 }
 
 /// The ids of the items of a transaction begin at this times its own id.
@@ -75,15 +90,6 @@ pub(super) fn setup(accounts: u16) -> String {
     )
 }
 
-/// Reads the journal, the accounts from their table and from their index, and the items. The items are sorted by their wide
-/// column, which can need temporary files.
-pub(super) const AUDIT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
-    SELECT id, 0 FROM journal;
-    SELECT id, balance FROM accounts ORDER BY id;
-    SELECT id, balance FROM accounts WHERE balance BETWEEN -1000000000 AND 1000000000 ORDER BY balance;
-    SELECT id, length(filler) FROM items ORDER BY filler;
-    COMMIT";
-
 pub(super) const NUMBER: &str = "SELECT nextval('numbers'), 0; SELECT pg_sequence_last_value('numbers'::regclass), 0";
 
 /// The length of the wide column of an item.
@@ -96,7 +102,8 @@ pub(super) fn journal(id: u64) -> String {
 }
 
 impl Change {
-    pub(super) fn sql(self, id: u64) -> String {
+    /// The statements up to the intended error, if there is one. `unloaded` are the loads whose items it deletes.
+    pub(super) fn sql(self, id: u64, unloaded: &[u64]) -> String {
         let add = |amount: i64, rows: String| format!("UPDATE accounts SET balance = balance + {amount} WHERE {rows}");
         match self {
             Self::Transfer { from, to, amount } => {
@@ -107,6 +114,20 @@ impl Change {
                 )
             }
             Self::Raise { first, amount } => add(amount.into(), format!("id >= {first}")),
+            Self::RaiseAroundError { first, amount } => {
+                let raise = add(amount.into(), format!("id >= {first}"));
+                format!(
+                    "{raise}; SAVEPOINT raised; {raise}; SAVEPOINT nested; DELETE FROM accounts WHERE id = {first};
+                    RELEASE nested; INSERT INTO journal VALUES (-{id}), ({id})"
+                )
+            }
+            Self::Unload => {
+                let delete = |load: &u64| {
+                    let first = load * ITEMS;
+                    format!("DELETE FROM items WHERE id >= {first} AND id < {}", first + ITEMS)
+                };
+                unloaded.iter().map(delete).collect::<Vec<_>>().join("; ")
+            }
             Self::Load { rows } => {
                 let (first, last) = (id * ITEMS + 1, id * ITEMS + u64::from(rows));
                 format!(
@@ -117,6 +138,12 @@ impl Change {
         }
     }
 
+    /// The statements after the intended error, which is a duplicate key.
+    pub(super) fn sql_after_error(self, id: u64) -> Option<String> {
+        let Self::RaiseAroundError { first, amount } = self else { return None };
+        Some(format!("ROLLBACK TO raised; {}", Self::Raise { first, amount }.sql(id, &[])))
+    }
+
     /// What it adds to an account.
     pub(super) fn adds_to(self, account: u16) -> i64 {
         match self {
@@ -124,7 +151,8 @@ impl Change {
                 i64::from(amount) * (i64::from(account == to) - i64::from(account == from))
             }
             Self::Raise { first, amount } => i64::from(amount) * i64::from(account >= first),
-            Self::Load { .. } => 0,
+            Self::RaiseAroundError { first, amount } => 2 * Self::Raise { first, amount }.adds_to(account),
+            Self::Load { .. } | Self::Unload => 0,
         }
     }
 
@@ -135,36 +163,17 @@ impl Change {
     }
 }
 
-/// Draws operations. The first one is a mark, so that every run writes.
-pub(super) fn draw(random: &mut impl Draw, count: usize, threads: u64, accounts: u64) -> Vec<Operation> {
-    let locks_ppm = [0, 500_000, 1_000_000][below(random, 3) as usize];
-    let operation = |index| {
-        let (from, to, amount) =
-            (below(random, accounts) as u16, below(random, accounts) as u16, 1 + below(random, 99) as u8);
-        let (serializable, rolls_back, rows) =
-            (chance(random, 300_000), chance(random, 100_000), 1 + below(random, 60) as u8);
-        let locks = chance(random, locks_ppm);
-        let change = |change| Action::Change { change, serializable, rolls_back, locks };
-        let action = match if index == 0 { 0 } else { below(random, 23) } {
-            0..4 => Action::Mark,
-            4..11 => change(Change::Transfer { from, to, amount }),
-            11..14 => change(Change::Raise { first: from.min(to), amount }),
-            14..16 => change(Change::Load { rows }),
-            16..19 => Action::Audit,
-            19 => Action::Vacuum,
-            _ => Action::Number,
-        };
-        Operation { thread: 1 + below(random, threads) as u8, action }
-    };
-    (0..count).map(operation).collect()
-}
-
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (change, serializable, rolls_back, locks) = match *self {
             Self::Mark => return f.write_str("mark"),
             Self::Number => return f.write_str("take a number"),
             Self::Vacuum => return f.write_str("vacuum"),
+            Self::Collect => return f.write_str("collect garbage"),
+            Self::Checkpoint => return f.write_str("checkpoint"),
+            Self::HoldSnapshot => return f.write_str("hold a snapshot"),
+            Self::AuditPast => return f.write_str("audit the past"),
+            Self::Count => return f.write_str("count"),
             Self::Audit => return f.write_str("audit"),
             Self::Change { change, serializable, rolls_back, locks } => (change, serializable, rolls_back, locks),
         };
@@ -172,6 +181,10 @@ impl fmt::Display for Action {
             Change::Transfer { from, to, amount } => write!(f, "transfer {amount} from {from} to {to}"),
             Change::Raise { first, amount } => write!(f, "raise the accounts from {first} on by {amount}"),
             Change::Load { rows } => write!(f, "load {rows} items"),
+            Change::Unload => f.write_str("unload items"),
+            Change::RaiseAroundError { first, amount } => {
+                write!(f, "raise the accounts from {first} on by {amount}, before and after an error")
+            }
         }?;
         write!(
             f,

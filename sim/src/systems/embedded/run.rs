@@ -10,24 +10,25 @@ use std::pin::pin;
 use std::rc::Rc;
 
 use engine::database::{DatabaseOptions, Session};
-use engine::sql::types::Value;
-use engine::sql::{Failure, Output, SqlState};
+use engine::sql::{Failure, SqlState};
 use engine::storage::AnyStorage;
 use sim_core::machine::{Ending, Life, Machine};
 use sim_core::signal::Signal;
 use sim_core::{tasks, threads};
 
-use super::ledger::{Broken, CHECKERS, Ledger, Rows, Snapshot};
-use super::operation::{self, AUDIT, Action, Change, NUMBER};
-use super::{Options, Scenario};
+use super::audit::{self, BEGIN, COMMIT};
+use super::ledger::{Broken, CHECKERS, Ids, Ledger, Snapshot, check_repeated};
+use super::operation::{self, Action, Change, NUMBER};
+use super::{Options, Scenario, counter};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, below};
 use crate::host::stacks;
 use crate::orrery::NodeDisk;
 use crate::run::verdict::Verdict;
+use crate::systems::alone::Engine;
 
-type Store = AnyStorage<NodeDisk>;
-type Database = engine::Database<Store>;
+pub(super) type Store = AnyStorage<NodeDisk>;
+pub(super) type Database = engine::Database<Store>;
 
 /// If no operation ends for this long, the threads hang.
 const PATIENCE_NS: u64 = 30_000_000_000;
@@ -38,6 +39,12 @@ const SHORT_PAUSE_NS: u64 = 2_000;
 const LONG_PAUSE_NS: u64 = 1_000_000;
 const PAUSES: u64 = 32;
 
+/// A session with an open transaction, and the journal that it has read.
+struct HeldSnapshot {
+    session: Session<Store>,
+    journal: Ids,
+}
+
 /// What the threads of a run share.
 struct Run {
     machine: Rc<Machine>,
@@ -45,6 +52,8 @@ struct Run {
     options: Options,
     ledger: RefCell<Ledger>,
     has_tables: Cell<bool>,
+    /// The position and the journal of the last [`Action::AuditPast`].
+    past: RefCell<Option<(u64, Ids)>>,
     /// By thread: the operations that it has not begun, each with its id. A life that fails leaves them for the next one.
     pending: RefCell<BTreeMap<u8, VecDeque<(u64, Action)>>>,
     /// The first violation.
@@ -63,13 +72,13 @@ struct Run {
 }
 
 pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -> Result<(), Verdict> {
-    scenarios::knobs::apply(&options.engine.knobs);
     let run = Rc::new(Run {
         machine,
         seed,
         options,
         ledger: RefCell::default(),
         has_tables: Cell::new(false),
+        past: RefCell::default(),
         pending: RefCell::default(),
         verdict: RefCell::default(),
         database: RefCell::default(),
@@ -82,8 +91,9 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
     });
     let mut ids = 1..;
     for Life { faults, operations } in lives.into_iter().chain([Life { faults: Vec::new(), operations: Vec::new() }]) {
+        let engine = run.options.configurations.apply(&run.options.engine, &faults);
         let disk = run.machine.begin_life(&faults);
-        run.spawn(move |run| run.start(&disk));
+        run.spawn(move |run| run.start(&engine, &disk));
         run.join().await?;
         run.pending.borrow_mut().retain(|_, program| !program.is_empty());
         for (operation, id) in operations.into_iter().zip(&mut ids) {
@@ -139,11 +149,11 @@ impl Run {
     }
 
     /// Opens the database, and checks what it has recovered.
-    fn start(&self, disk: &SimDisk) {
+    fn start(&self, engine: &Engine, disk: &SimDisk) {
         let mut options = DatabaseOptions { history: self.options.history.into(), ..DatabaseOptions::default() };
         options.statements.settings.memory = self.options.memory as usize;
         let open = || -> Result<Database, Failure> {
-            let database = Database::on_any(self.options.engine.open(disk)?, options)?;
+            let database = Database::on_any(engine.open(disk)?, options)?;
             database.cache_results(self.options.result_cache_bytes.unwrap_or(0) as usize);
             let mut session = database.session();
             if !self.has_tables.get() {
@@ -168,9 +178,10 @@ impl Run {
     fn work(&self, thread: u8) {
         let Some(database) = self.database.borrow().clone() else { return };
         let mut session = database.session();
+        let mut held = None;
         while self.database.borrow().is_some() && self.verdict.borrow().is_none() {
             let next = self.pending.borrow_mut().get_mut(&thread).and_then(VecDeque::pop_front);
-            let Some((id, action)) = next else { return };
+            let Some((id, action)) = next else { break };
             self.machine.record(format!("thread {thread} begins T{id}: {action}"));
             let (ending, how) = match action {
                 Action::Audit => match self.audit(&mut session) {
@@ -181,21 +192,39 @@ impl Run {
                     Ok(number) => (Ending::Answered, format!("gets {number}")),
                     Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
                 },
-                Action::Vacuum => match session.execute("CHECKPOINT; VACUUM FULL") {
-                    Ok(_) => (Ending::Answered, "is done".to_owned()),
-                    Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
+                Action::Vacuum => self.ending_of(session.execute("CHECKPOINT; VACUUM FULL")),
+                Action::Collect => self.ending_of(session.execute("VACUUM")),
+                Action::Checkpoint => self.ending_of(session.execute("CHECKPOINT")),
+                Action::HoldSnapshot => self.ending_of(self.hold_snapshot(&database, &mut held)),
+                Action::AuditPast => match self.audit_past(&database, &mut session) {
+                    Err(failure) if failure.is(SqlState::SNAPSHOT_TOO_OLD) => {
+                        (Ending::Failed, "is too late".to_owned())
+                    }
+                    result => self.ending_of(result),
                 },
-                Action::Mark => self.write(&mut session, id, None, &operation::journal(id), false),
+                Action::Count => self.ending_of(self.count(&database, id)),
+                Action::Mark => self.write(id, None, false, || session.execute(&operation::journal(id)).map(drop)),
                 Action::Change { change, serializable, rolls_back, locks } => {
                     let weaker = if locks { "READ COMMITTED" } else { "REPEATABLE READ" };
                     let (level, locks) =
                         (if serializable { "SERIALIZABLE" } else { weaker }, if locks { "on" } else { "off" });
-                    let (body, end) = (change.sql(id), if rolls_back { "ROLLBACK" } else { "COMMIT" });
+                    let unloaded = match change {
+                        Change::Unload => self.ledger.borrow_mut().choose_unloaded(id),
+                        _ => Vec::new(),
+                    };
+                    let (body, end) = (change.sql(id, &unloaded), if rolls_back { "ROLLBACK" } else { "COMMIT" });
                     let sql = format!(
                         "SET implicit_locks = {locks}; BEGIN ISOLATION LEVEL {level}; {}; {body}; {end}",
                         operation::journal(id)
                     );
-                    self.write(&mut session, id, Some(change), &sql, rolls_back)
+                    self.write(id, Some(change), rolls_back, || {
+                        match (session.execute(&sql), change.sql_after_error(id)) {
+                            (Err(failure), Some(rest)) if failure.is(SqlState::UNIQUE_VIOLATION) => {
+                                session.execute(&format!("{rest}; {end}")).map(drop)
+                            }
+                            (result, _) => result.map(drop),
+                        }
+                    })
                 }
             };
             self.machine.operation(ending, format!("T{id} {how}"));
@@ -206,28 +235,41 @@ impl Run {
                 self.explain(&failure, false);
             }
         }
+        if self.database.borrow().is_none() {
+            return;
+        }
+        if let Err(failure) = self.release_snapshot(held) {
+            self.explain(&failure, false);
+        }
+    }
+
+    /// How an operation has ended that cannot conflict, also in words.
+    fn ending_of<T>(&self, result: Result<T, Failure>) -> (Ending, String) {
+        match result.map(drop) {
+            Ok(()) => (Ending::Answered, "is done".to_owned()),
+            Err(failure) => (self.explain(&failure, false), format!("fails: {failure}")),
+        }
     }
 
     /// Runs a transaction that writes. Returns how it has ended, also in words.
     fn write(
         &self,
-        session: &mut Session<Store>,
         id: u64,
         change: Option<Change>,
-        sql: &str,
         rolls_back: bool,
+        execute: impl FnOnce() -> Result<(), Failure>,
     ) -> (Ending, String) {
         if !rolls_back {
             self.ledger.borrow_mut().begin(id, change);
         }
         let ended_before = self.writers_ended.get();
         self.writers_begun.update(|begun| begun + 1);
-        let result = session.execute(sql);
+        let result = execute();
         let overlaps = self.writers_begun.get() > ended_before + 1;
         self.writers_ended.update(|ended| ended + 1);
         let (ending, how) = match result {
-            Ok(_) if rolls_back => (Ending::Answered, "rolls back".into()),
-            Ok(_) => (Ending::Committed, "commits".into()),
+            Ok(()) if rolls_back => (Ending::Answered, "rolls back".into()),
+            Ok(()) => (Ending::Committed, "commits".into()),
             // A single statement runs again instead of reporting a conflict.
             Err(failure) => (self.explain(&failure, overlaps && change.is_some()), format!("fails: {failure}")),
         };
@@ -242,8 +284,7 @@ impl Run {
     }
 
     fn take_number(&self, session: &mut Session<Store>) -> Result<u64, Failure> {
-        let values: Vec<u64> =
-            session.execute(NUMBER)?.into_iter().filter_map(rows).flatten().map(|row| row.0).collect();
+        let values: Vec<u64> = audit::results(session, NUMBER)?.into_iter().flatten().map(|row| row.0).collect();
         let [number, reserved] = values.try_into().expect("each query has one row");
         if let Err(broken) = self.ledger.borrow_mut().take_number(number, reserved) {
             self.report(broken);
@@ -251,14 +292,68 @@ impl Run {
         Ok(number)
     }
 
+    fn count(&self, database: &Database, id: u64) -> Result<(), Failure> {
+        self.writers_begun.update(|begun| begun + 1);
+        let result = counter::count(database, id);
+        self.writers_ended.update(|ended| ended + 1);
+        let (value, found) = result?;
+        if let Err(broken) = self.ledger.borrow_mut().count(value, &found) {
+            self.report(broken);
+        }
+        Ok(())
+    }
+
+    fn hold_snapshot(&self, database: &Database, held: &mut Option<HeldSnapshot>) -> Result<(), Failure> {
+        self.release_snapshot(held.take())?;
+        let mut session = database.session();
+        let promised = self.ledger.borrow().promised();
+        // With locks, the thread could come to wait for itself.
+        let journal = self.read(&mut session, &["SET implicit_locks = off", BEGIN], &[], &promised)?.journal;
+        *held = Some(HeldSnapshot { session, journal });
+        Ok(())
+    }
+
+    fn release_snapshot(&self, held: Option<HeldSnapshot>) -> Result<(), Failure> {
+        let Some(HeldSnapshot { mut session, journal }) = held else { return Ok(()) };
+        self.read_again(&mut session, &[], &journal)
+    }
+
+    fn audit_past(&self, database: &Database, session: &mut Session<Store>) -> Result<(), Failure> {
+        let begin = |position: u64| format!("BEGIN READ ONLY AS OF SYSTEM TIME {position}");
+        if let Some((position, journal)) = self.past.take() {
+            self.read_again(session, &[&begin(position)], &journal)?;
+        }
+        let promised = self.ledger.borrow().promised();
+        let position = database.position();
+        let journal = self.read(session, &[&begin(position)], &[COMMIT], &promised)?.journal;
+        self.past.replace(Some((position, journal)));
+        Ok(())
+    }
+
+    /// Reads a snapshot that had this journal, and ends the transaction.
+    fn read_again(&self, session: &mut Session<Store>, before: &[&str], journal: &Ids) -> Result<(), Failure> {
+        let snapshot = self.read(session, before, &[COMMIT], &Ids::new())?;
+        if let Err(broken) = check_repeated(journal, &snapshot.journal) {
+            self.report(broken);
+        }
+        Ok(())
+    }
+
     fn audit(&self, session: &mut Session<Store>) -> Result<Snapshot, Failure> {
         let promised = self.ledger.borrow().promised();
-        let tables: Vec<Rows> = session.execute(AUDIT)?.into_iter().filter_map(rows).collect();
-        let [journal, accounts, accounts_by_index, items]: [Rows; 4] =
-            tables.try_into().expect("an audit has four queries");
-        let snapshot =
-            Snapshot { journal: journal.into_iter().map(|(id, _)| id).collect(), accounts, accounts_by_index, items };
-        match self.ledger.borrow_mut().check(&snapshot, &promised, self.options.accounts) {
+        self.read(session, &[BEGIN], &[COMMIT], &promised)
+    }
+
+    /// Reads all tables between the statements `before` and `after`, and judges them.
+    fn read(
+        &self,
+        session: &mut Session<Store>,
+        before: &[&str],
+        after: &[&str],
+        promised: &Ids,
+    ) -> Result<Snapshot, Failure> {
+        let snapshot = audit::read(session, before, after, self.options.streams)?;
+        match self.ledger.borrow_mut().check(&snapshot, promised, self.options.accounts) {
             Ok(counts) => {
                 for (checker, count) in CHECKERS.into_iter().zip(counts) {
                     self.machine.compared(checker, count);
@@ -299,14 +394,4 @@ impl Run {
         let finding = || Verdict::Safety(self.machine.finding(checker, anomaly, message, Vec::new()));
         self.verdict.borrow_mut().get_or_insert_with(finding);
     }
-}
-
-/// The rows of a query of an audit. `None` for other statements.
-fn rows(output: Output) -> Option<Rows> {
-    let Output::Select { rows, .. } = output else { return None };
-    let row = |row: &[Value]| match row {
-        [Value::Integer(id), Value::Integer(number)] => (*id as u64, *number),
-        other => panic!("a row of an audit has two integers, and not {other:?}"),
-    };
-    Some(rows.iter().map(|values| row(values)).collect())
 }
