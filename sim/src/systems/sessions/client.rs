@@ -15,6 +15,7 @@ use engine_postgres::monitor::Monitor;
 use engine_postgres::{Admission, Connection, Effect, Embedded, Guard, Patience};
 use sim_core::machine::Machine;
 
+use super::maintenance::Maintenance;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
 use super::{CHECKER, SPLIT};
@@ -39,6 +40,7 @@ pub struct Client {
     node: Embedded<Store>,
     cuts: Dice,
     split_ppm: u32,
+    maintenance: Maintenance,
     /// What the server has sent, and the client has not decoded yet.
     received: BytesMut,
     has_ended: bool,
@@ -53,7 +55,14 @@ pub struct Client {
 }
 
 impl Client {
-    pub fn new(machine: Rc<Machine>, session: Session<Store>, id: u64, cuts: Dice, split_ppm: u32) -> Self {
+    pub fn new(
+        machine: Rc<Machine>,
+        session: Session<Store>,
+        id: u64,
+        cuts: Dice,
+        split_ppm: u32,
+        maintenance: Maintenance,
+    ) -> Self {
         Self {
             machine,
             id,
@@ -61,6 +70,7 @@ impl Client {
             node: Embedded::new(session).expect("a new session takes the dialect"),
             cuts,
             split_ppm,
+            maintenance,
             received: BytesMut::new(),
             has_ended: false,
             exchange: Default::default(),
@@ -219,6 +229,7 @@ impl Client {
                     self.connection.admit(Admission { client: self.id, numbers, secret: 0 });
                 }
                 Effect::Call(call) => {
+                    self.maintenance.run_by_chance(&self.machine, &mut self.cuts);
                     let response = self.node.answer(call).expect("the disk has no faults");
                     self.connection.receive_response(response);
                     has_called = true;

@@ -6,6 +6,7 @@
 
 mod client;
 mod dialogues;
+mod maintenance;
 mod said;
 mod scene;
 
@@ -17,7 +18,7 @@ use scenarios::FaultsMode;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
-use sim_core::machine::{self, Drive, Ending, Invalid, Life, Machine, Plan, Subject};
+use sim_core::machine::{self, Drive, Ending, Fault, Invalid, Life, Machine, Plan, Subject, scaled};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
@@ -26,7 +27,8 @@ use sim_hardware::faults::FaultName;
 use self::scene::Scene;
 use super::alone::{self, Engine, Overrides, shrink_plan};
 use super::source::Source;
-use crate::hardware::draw::{Dice, Draw as _, MILLION, below};
+use super::store::configurations::Configurations;
+use crate::hardware::draw::{Dice, Draw as _, MILLION, below, chance};
 use crate::host::stacks;
 use crate::run::verdict::Verdict;
 
@@ -56,6 +58,14 @@ pub struct Options {
     pub engine: Engine,
     /// How often the bytes that a client sends are cut once more, in parts per million.
     pub split_ppm: u32,
+    /// How often VACUUM or CHECKPOINT precedes a call to the database, in parts per million. With it, no history is kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    maintenance_ppm: Option<u32>,
+    /// The memory for the results of queries. Without a value, none are cached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    result_cache_bytes: Option<u32>,
+    #[serde(default, skip_serializing_if = "Configurations::is_empty")]
+    configurations: Configurations,
 }
 
 /// A conversation on tables of its own.
@@ -85,7 +95,11 @@ impl System for Sessions {
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
         scenario.validate()?;
         scenario.options.engine.validate()?;
-        if let Some(life) = scenario.lives.iter().position(|life| !life.faults.is_empty()) {
+        scenario.options.configurations.validate()?;
+        let maintenance_ppm = scenario.options.maintenance_ppm.unwrap_or(0);
+        Invalid::unless_within("options.maintenance_ppm", maintenance_ppm.into(), 0, MILLION.into())?;
+        let is_of_disk = |fault: &Fault| !matches!(fault, Fault::Reconfigured { .. });
+        if let Some(life) = scenario.lives.iter().position(|life| life.faults.iter().any(is_of_disk)) {
             let reason = "sessions have no faults of the disk: use the system `embedded`".into();
             return Err(Invalid { field: format!("lives[{life}].faults"), reason });
         }
@@ -107,7 +121,7 @@ impl System for Sessions {
     fn describe(scenario: &Scenario) -> Description {
         let topics: Vec<&str> = scenario.operations().map(|dialogue| dialogue.topic.name()).collect();
         let rows = [("dialogues".into(), topics.join(", "))].into_iter().chain(scenario.options.engine.rows());
-        Description { name: Self::NAME, rows: rows.collect() }
+        Description { name: Self::NAME, rows: rows.chain(scenario.options.configurations.rows()).collect() }
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
@@ -122,7 +136,11 @@ impl System for Sessions {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        shrink_plan(shrinker, shorten);
+        shrink_plan(shrinker, |shrinker| {
+            Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
+            drop_options(shrinker);
+            shorten(shrinker);
+        });
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -144,10 +162,20 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         steps: 1 + below(random, DRAWN_STEPS) as u8,
     };
     let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
-    let has_knob =
-        |name: &str| !["node.", "raft.", "snapshot.", "memory.", "locks."].iter().any(|layer| name.starts_with(layer));
-    let options = |drive: &Drive| Options { engine: Engine::draw(source, drive, has_knob), split_ppm };
-    Plan::draw_from(source.seed(), |name| source.stream(name, 0), &[], options, &dialogues)
+    let has_knob = |name: &str| !["node.", "raft.", "snapshot.", "locks."].iter().any(|layer| name.starts_with(layer));
+    let background = &mut source.stream("background", 0);
+    let maintenance_ppm = chance(background, 500_000).then(|| 5_000 + below(background, 30_000) as u32);
+    let result_cache_bytes = chance(background, 400_000).then(|| 4_000 + scaled(background, 1 << 20) as u32);
+    let options = |drive: &Drive| Options {
+        engine: Engine::draw(source, drive, has_knob),
+        split_ppm,
+        maintenance_ppm,
+        result_cache_bytes,
+        configurations: Configurations::default(),
+    };
+    let mut plan = Plan::draw_from(source.seed(), |name| source.stream(name, 0), &[], options, &dialogues);
+    plan.options.configurations = Configurations::draw(source, &mut plan, has_knob);
+    plan
 }
 
 pub(super) fn adapter() -> Adapter<Sessions> {
@@ -165,11 +193,17 @@ impl AsMut<Engine> for Options {
 }
 
 fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -> Result<(), Verdict> {
-    scenarios::knobs::apply(&options.engine.knobs);
     let mut ids = 1..;
     for Life { faults, operations } in lives {
-        let store = options.engine.open(&machine.begin_life(&faults)).expect("a store opens on a disk without faults");
-        let database = engine::Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
+        let configuration = options.configurations.apply(&options.engine, &faults);
+        let store = configuration.open(&machine.begin_life(&faults)).expect("a store opens on a disk without faults");
+        let defaults = DatabaseOptions::default();
+        let history = if options.maintenance_ppm.is_some() { 0 } else { defaults.history };
+        let database =
+            engine::Database::on_any(store, DatabaseOptions { history, ..defaults }).expect("so does its database");
+        if let Some(bytes) = options.result_cache_bytes {
+            database.cache_results(bytes as usize);
+        }
         for (Dialogue { topic, seed: said, steps }, id) in operations.into_iter().zip(&mut ids) {
             machine.record(format!("dialogue {id} begins: {}", topic.name()));
             let mut scene = Scene {
@@ -179,6 +213,7 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
                 dice: Dice::of([said.into(), 0, 0, 0]),
                 cuts: Dice::of([seed, said.into(), 0, 0]),
                 split_ppm: options.split_ppm,
+                maintenance_ppm: options.maintenance_ppm.unwrap_or(0),
                 clients: 0,
             };
             topic.hold(&mut scene, steps).map_err(|wrong| {
@@ -189,6 +224,15 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
         machine.end_life(&faults, || drop(database));
     }
     Ok(())
+}
+
+/// A pass of shrinking. It turns off maintenance or the result cache.
+fn drop_options(shrinker: &mut Shrinker<'_, Sessions>) {
+    let mut unmaintained = shrinker.best().clone();
+    unmaintained.options.maintenance_ppm = None;
+    let mut uncached = shrinker.best().clone();
+    uncached.options.result_cache_bytes = None;
+    shrinker.adopt(vec![unmaintained, uncached]);
 }
 
 /// A pass of shrinking. It ends the last dialogue earlier, and tries other ones of its topic with fewer steps.

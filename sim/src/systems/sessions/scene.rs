@@ -7,6 +7,7 @@ use engine_postgres::message::{Greeting, Status};
 use sim_core::machine::Machine;
 
 use super::client::{Client, Style};
+use super::maintenance::Maintenance;
 use super::said::{Said, Wrong};
 use crate::hardware::draw::{Dice, Draw as _, below};
 use crate::orrery::NodeDisk;
@@ -20,9 +21,10 @@ pub struct Scene {
     pub id: u32,
     /// Decide what the clients say.
     pub dice: Dice,
-    /// Decide where their bytes are cut. So the seed of the run changes only that.
+    /// Decide where their bytes are cut, and when maintenance runs. So the seed of the run changes only that.
     pub cuts: Dice,
     pub split_ppm: u32,
+    pub maintenance_ppm: u32,
     /// How many connections the dialogue has opened.
     pub clients: u64,
 }
@@ -49,7 +51,8 @@ impl Scene {
     pub fn dial(&mut self) -> Client {
         self.clients += 1;
         let cuts = Dice::of([self.cuts.draw(), 0, 0, 0]);
-        Client::new(Rc::clone(&self.machine), self.database.session(), self.clients, cuts, self.split_ppm)
+        let maintenance = Maintenance { database: self.database.clone(), ppm: self.maintenance_ppm };
+        Client::new(Rc::clone(&self.machine), self.database.session(), self.clients, cuts, self.split_ppm, maintenance)
     }
 
     /// A session with these settings. Unless they name a user, it is that of the superuser.
