@@ -55,7 +55,8 @@ mod tests {
     use super::*;
 
     fn assert_valid<S: FromBytes>(bytes: &[u8]) {
-        if let Err(error) = S::validate(&S::from_bytes(bytes, &Overrides::default())) {
+        let overrides = Overrides { ops: Some(60), ..Overrides::default() };
+        if let Err(error) = S::validate(&S::from_bytes(bytes, &overrides)) {
             panic!("{}: {error}", S::NAME);
         }
     }

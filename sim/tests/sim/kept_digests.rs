@@ -23,8 +23,14 @@ fn the_digests_are_those_that_were_kept() {
     for (system, seeds) in SYSTEMS {
         let folder = Folder::new();
         let seeds = if renews { seeds } else { effort::scaled(seeds).min(seeds) };
+        // Their full runs are too long for unoptimised code.
+        let ops = match system {
+            "store" => " --ops 90",
+            "embedded" => " --ops 45",
+            _ => "",
+        };
         for seed in 0..seeds {
-            let report = folder.json(&format!("--system {system} --seed {seed}"), 0);
+            let report = folder.json(&format!("--system {system} --seed {seed}{ops}"), 0);
             found.push(format!(
                 "{system} {seed} {} {}",
                 report["digest"].as_str().unwrap(),

@@ -90,7 +90,7 @@ fn a_subject_without_probes_cannot_require_them() {
 #[test]
 fn a_named_fault_is_the_only_one() {
     let folder = Folder::new();
-    for subject in ["--system store", "--scenario register --nodes 3 --ops 20 --duration 2s"] {
+    for subject in ["--system store --ops 90", "--scenario register --nodes 3 --ops 20 --duration 2s"] {
         assert_has(&folder.sim(&format!("--seed 1 {subject} --faults old-blocks"), 2), &["only after `power-loss`"]);
         for (name, present, absent) in
             [("kill", "process crash", "power loss"), ("power-loss", "power loss", "process crash")]

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
 use serde_json::{Value, json};
-use sim::systems::{Cluster, Embedded, Servers, Sessions, Store};
+use sim::systems::{Cluster, Embedded, Overrides, Servers, Sessions, Store};
 use sim_core::machine::Class;
 use sim_core::report::Counts;
 use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
@@ -50,9 +50,16 @@ fn options<S: System>(seeds: u64) -> Options<S> {
     }
 }
 
+/// A seed alone draws runs that are too long for unoptimised code.
+fn short(ops: usize) -> Overrides {
+    let mut overrides = Overrides::default();
+    overrides.ops = Some(ops);
+    overrides
+}
+
 /// Returns what has happened.
-fn passes_twice<S: System>(seeds: u64) -> Counts {
-    let summary = sweep(&options::<S>(seeds)).unwrap();
+fn passes_twice<S: System>(seeds: u64, overrides: S::Overrides) -> Counts {
+    let summary = sweep(&Options { overrides, ..options::<S>(seeds) }).unwrap();
     assert_eq!(summary.exit_code(false), 0, "{}", summary.text(false));
     assert_eq!(summary.digests.values().collect::<BTreeSet<_>>().len() as u64, seeds);
     summary.counts
@@ -64,26 +71,26 @@ fn assert_crashes(counts: &Counts) {
 
 #[test]
 fn a_store_alone_passes() {
-    assert_crashes(&passes_twice::<Store>(effort::scaled(200).max(8)));
+    assert_crashes(&passes_twice::<Store>(effort::scaled(200).max(8), short(90)));
 }
 
 #[test]
 fn the_embedded_database_passes() {
-    assert_crashes(&passes_twice::<Embedded>(effort::scaled(100).max(8)));
+    assert_crashes(&passes_twice::<Embedded>(effort::scaled(100).max(8), short(45)));
 }
 
 #[test]
 fn sessions_pass() {
-    assert!(passes_twice::<Sessions>(effort::scaled(30)).faults.contains_key("split message"));
+    assert!(passes_twice::<Sessions>(effort::scaled(30), short(10)).faults.contains_key("split message"));
 }
 
 #[test]
 fn servers_pass() {
-    assert!(passes_twice::<Servers>(effort::scaled(20)).committed > 0);
+    assert!(passes_twice::<Servers>(effort::scaled(20), Overrides::default()).committed > 0);
 }
 
-fn keeps_the_rules<S: System>() {
-    let scenario = S::draw(3, &S::Overrides::default());
+fn keeps_the_rules<S: System>(overrides: &S::Overrides) {
+    let scenario = S::draw(3, overrides);
     S::validate(&scenario).unwrap();
     assert_eq!((S::seed(&scenario), S::seed(&S::with_seed(scenario.clone(), 4))), (3, 4));
     let (plain, told) = (S::play(&scenario, Purpose::Verdict), S::play(&scenario, Purpose::Story));
@@ -93,11 +100,11 @@ fn keeps_the_rules<S: System>() {
 
 #[test]
 fn each_system_keeps_the_rules_of_the_trait() {
-    keeps_the_rules::<Cluster>();
-    keeps_the_rules::<Store>();
-    keeps_the_rules::<Embedded>();
-    keeps_the_rules::<Sessions>();
-    keeps_the_rules::<Servers>();
+    keeps_the_rules::<Cluster>(&scenarios::Overrides::default());
+    keeps_the_rules::<Store>(&short(90));
+    keeps_the_rules::<Embedded>(&short(45));
+    keeps_the_rules::<Sessions>(&short(10));
+    keeps_the_rules::<Servers>(&Overrides::default());
 }
 
 fn kept_traces_pass<S: System>() {
@@ -228,7 +235,7 @@ fn options_of_the_cluster_are_refused() {
 #[test]
 fn guided_shards_keep_half_of_their_seeds_on_any_number_of_cores() {
     let digests = |options: &str| {
-        sim(&format!("sweep --system store --seeds 0..120 --shard 1/2 --out first.results {options}"), 0);
+        sim(&format!("sweep --system store --ops 90 --seeds 0..120 --shard 1/2 --out first.results {options}"), 0);
         Results::<Store>::load(&directory().join("first.results")).unwrap().summary.digests
     };
     let plain = digests("--jobs 2");
@@ -236,6 +243,6 @@ fn guided_shards_keep_half_of_their_seeds_on_any_number_of_cores() {
     assert_eq!(digests("--guided --jobs 3 --twice"), guided);
     let branches = guided.values().zip(plain.values()).filter(|(one, other)| one != other).count();
     assert!((1..=30).contains(&branches), "{branches}");
-    sim("sweep --system store --seeds 0..120 --shard 2/2 --out second.results --guided", 0);
+    sim("sweep --system store --ops 90 --seeds 0..120 --shard 2/2 --out second.results --guided", 0);
     sim("merge first.results second.results", 0);
 }

@@ -25,7 +25,14 @@ fn plays(bytes: &[u8]) {
 
 /// Like [`plays`], for a system beside the cluster.
 fn plays_system<S: FromBytes>(bytes: &[u8]) {
-    let scenario = S::from_bytes(bytes, &systems::Overrides::default());
+    let mut overrides = systems::Overrides::default();
+    // The choices of a long run would lie beyond the end of the input.
+    overrides.ops = match S::NAME {
+        Store::NAME => Some(90),
+        Embedded::NAME => Some(45),
+        _ => None,
+    };
+    let scenario = S::from_bytes(bytes, &overrides);
     let report = S::play(&scenario, Purpose::Verdict).report;
     assert_passed::<S>(scenario, report);
 }

@@ -8,7 +8,9 @@ use sim_core::{Purpose, System};
 use crate::journal::{self, Journal};
 
 fn play(engine: PluginEngine, seed: u64) -> Report {
-    Store::play_plugin(&Store::draw(seed, &Overrides::default()), Purpose::Verdict, engine).report
+    let mut short = Overrides::default();
+    short.ops = Some(90);
+    Store::play_plugin(&Store::draw(seed, &short), Purpose::Verdict, engine).report
 }
 
 #[test]
