@@ -1,6 +1,7 @@
 //! The topics of dialogues, one in each file. A file draws what a client says, and has a small model of PostgreSQL that
 //! says what the answer must be. No model shares code with the engine.
 
+mod algebra;
 mod copy;
 mod cursors;
 mod locks;
@@ -11,6 +12,8 @@ mod policies;
 mod prepared;
 mod privileges;
 mod queries;
+mod races;
+mod rows;
 mod schemas;
 mod startup;
 mod transactions;
@@ -39,10 +42,12 @@ pub enum Topic {
     Startup,
     Transactions,
     Values,
+    Algebra,
+    Races,
 }
 
 impl Topic {
-    pub(super) const ALL: [Self; 14] = [
+    pub(super) const ALL: [Self; 16] = [
         Self::Copy,
         Self::Cursors,
         Self::Locks,
@@ -57,6 +62,8 @@ impl Topic {
         Self::Startup,
         Self::Transactions,
         Self::Values,
+        Self::Algebra,
+        Self::Races,
     ];
 
     /// Also names the anomaly of a wrong answer.
@@ -76,6 +83,8 @@ impl Topic {
             Self::Startup => "startup",
             Self::Transactions => "transactions",
             Self::Values => "values",
+            Self::Algebra => "algebra",
+            Self::Races => "races",
         }
     }
 
@@ -96,6 +105,8 @@ impl Topic {
             Self::Startup => startup::hold,
             Self::Transactions => transactions::hold,
             Self::Values => values::hold,
+            Self::Algebra => algebra::hold,
+            Self::Races => races::hold,
         };
         hold(scene, steps)
     }

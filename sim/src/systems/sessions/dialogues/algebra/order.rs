@@ -1,0 +1,124 @@
+//! Sort orders, and the operators that depend on one: LIMIT and DISTINCT ON.
+
+use std::cmp::Ordering;
+
+use super::tree::{Alias, Generator, Relation, column};
+use crate::systems::sessions::dialogues::rows::Row;
+use crate::systems::sessions::scene::Scene;
+
+#[derive(Clone, Copy)]
+pub struct Key {
+    place: usize,
+    descends: bool,
+    nulls_first: bool,
+}
+
+impl Key {
+    /// A number that ascends in this order. That of NULL is far from all others.
+    pub fn position(self, row: &Row) -> i64 {
+        match row[self.place] {
+            Some(number) if self.descends => -number,
+            Some(number) => number,
+            None if self.nulls_first => i64::from(i32::MIN),
+            None => i64::from(i32::MAX),
+        }
+    }
+
+    pub fn is_null(self, row: &Row) -> bool {
+        row[self.place].is_none()
+    }
+}
+
+pub struct Order(pub Vec<Key>);
+
+impl Order {
+    /// An order by all columns. Only equal rows are tied, so no result depends on how ties are broken.
+    pub fn total(scene: &mut Scene) -> Self {
+        let mut places = [0, 1, 2];
+        places.swap(0, scene.below(3));
+        places.swap(1, 1 + scene.below(2));
+        let keys = places.map(|place| {
+            let descends = scene.one_in(3);
+            Key { place, descends, nulls_first: descends != scene.one_in(5) }
+        });
+        Self(keys.into())
+    }
+
+    pub fn prefix(&self, length: usize) -> Self {
+        Self(self.0[..length].to_vec())
+    }
+
+    pub fn columns(&self, alias: Alias) -> String {
+        self.0.iter().map(|key| column(alias, key.place).sql).collect::<Vec<_>>().join(", ")
+    }
+
+    pub fn sql(&self, alias: Alias) -> String {
+        let keys = self.0.iter().map(|key| {
+            let direction = if key.descends { "DESC" } else { "ASC" };
+            let nulls = if key.nulls_first { "FIRST" } else { "LAST" };
+            format!("{} {direction} NULLS {nulls}", column(alias, key.place).sql)
+        });
+        keys.collect::<Vec<_>>().join(", ")
+    }
+
+    pub fn compare(&self, a: &Row, b: &Row) -> Ordering {
+        self.0.iter().map(|key| key.position(a)).cmp(self.0.iter().map(|key| key.position(b)))
+    }
+
+    pub fn ties(&self, a: &Row, b: &Row) -> bool {
+        self.compare(a, b).is_eq()
+    }
+
+    pub fn sort(&self, rows: &mut [Row]) {
+        rows.sort_by(|a, b| self.compare(a, b));
+    }
+}
+
+impl Generator<'_> {
+    /// Returns only the sort keys, so an order by fewer columns, which an index can have, also has one right result.
+    pub fn limit(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = self.filtered(scope);
+        let order = Order::total(self.scene).prefix(self.scene.choose(&[1, 2, 3, 3]));
+        let places: [usize; 3] = std::array::from_fn(|item| order.0[item % order.0.len()].place);
+        let items = places.map(|place| column(alias, place).sql).join(", ");
+        let limit: usize = self.scene.choose(&[0, 1, 2, 3, 7, 16, 40, 1000]);
+        let offset: usize = self.scene.choose(&[0, 0, 0, 1, 3, 17]);
+        let sql =
+            format!("SELECT {items} FROM {} ORDER BY {} LIMIT {limit} OFFSET {offset}", input.sql, order.sql(alias));
+        Relation::new(sql, move |bindings| {
+            let mut rows = input.rows(bindings);
+            order.sort(&mut rows);
+            rows.iter().skip(offset).take(limit).map(|row| places.map(|place| row[place])).collect()
+        })
+    }
+
+    pub fn limit_with_ties(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = self.filtered(scope);
+        let order = Order::total(self.scene).prefix(1 + self.scene.below(2));
+        let limit = 1 + self.scene.below(12);
+        let sql =
+            format!("SELECT * FROM {} ORDER BY {} FETCH FIRST {limit} ROWS WITH TIES", input.sql, order.sql(alias));
+        Relation::new(sql, move |bindings| {
+            let mut rows = input.rows(bindings);
+            order.sort(&mut rows);
+            if let Some(&last) = rows.get(limit - 1) {
+                rows.retain(|row| order.compare(row, &last).is_le());
+            }
+            rows
+        })
+    }
+
+    pub fn distinct_on(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = self.filtered(scope);
+        let order = Order::total(self.scene);
+        let on = order.prefix(1 + self.scene.below(2));
+        let sql =
+            format!("SELECT DISTINCT ON ({}) * FROM {} ORDER BY {}", on.columns(alias), input.sql, order.sql(alias));
+        Relation::new(sql, move |bindings| {
+            let mut rows = input.rows(bindings);
+            order.sort(&mut rows);
+            rows.dedup_by(|a, b| on.ties(a, b));
+            rows
+        })
+    }
+}
