@@ -76,7 +76,7 @@ impl Response {
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),
             inbox: matches!(reply.body, ReplyBody::Connected(_)).then(|| node.inbox(reply.client)).flatten(),
-            node_view: if is_checked { node.session_state(reply.client).map(NodeView::of) } else { None },
+            node_view: if is_checked { node.session_state(reply.client).map(NodeView::of).map(Box::new) } else { None },
             reply,
         }
     }

@@ -15,7 +15,7 @@ pub struct NodeView {
 }
 
 impl NodeView {
-    pub fn of(state: &SessionState) -> Box<Self> {
+    pub fn of(state: &SessionState) -> Self {
         let status = match state.txn() {
             None => Status::Idle,
             Some(_) if state.has_failed() => Status::Failed,
@@ -23,7 +23,7 @@ impl NodeView {
         };
         let has_settings = should_check!("a connection has the settings of its session", 512);
         let reported = has_settings.then(|| state.variables().reported(false));
-        Box::new(Self { status, reported })
+        Self { status, reported }
     }
 
     /// Compares it with what the connection has concluded from the reply.

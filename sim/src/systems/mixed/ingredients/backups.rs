@@ -21,7 +21,6 @@ impl Ingredient for Action {
     type Generator = ();
 
     const WEIGHT: usize = 1;
-    const JOINS_TRANSACTIONS: bool = false;
 
     fn draw((): &mut (), choices: &mut Choices) -> Self {
         Self::Restore(Read::draw(choices).path)
