@@ -161,9 +161,15 @@ impl Conversation<'_> {
                 }
             });
         }
+        let mut command = command.clone();
+        if let Command::Statement(statement) | Command::Cursor(Cursor::Declare(_, statement)) = &mut command
+            && values.iter().zip(params).any(|(value, param)| *value == Value::Null && param.datatype().is_some())
+        {
+            let declared = params.iter().map(|param| param.sample().datatype());
+            statement.description = Some(Arc::new(Description::of_declared(declared.collect())));
+        }
         let formats = Formats { codes: bind.result_formats, described: described.clone() };
-        let new =
-            Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command.clone(), values, formats) };
+        let new = Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command, values, formats) };
         self.add_portal(portal, new);
         self.wire.put(&Backend::BindComplete)
     }
@@ -278,7 +284,8 @@ impl Conversation<'_> {
         let Statement { sql: text, kind: Kind::Query, .. } = statement else { return Ok(Types::default()) };
         // On a line of its own, so that the columns in errors stay right.
         let sql = format!("EXPLAIN (TYPES)\n{text}").into();
-        let explain = Statement { is_in_the_past: statement.is_in_the_past, ..Statement::unparsed(sql) };
+        let description = statement.description.clone();
+        let explain = Statement { is_in_the_past: statement.is_in_the_past, description, ..Statement::unparsed(sql) };
         let answer =
             self.session.run(&explain, params, true).await.map_err(|failure| failure.moved(1).within(text, text))?;
         let Output::Select { rows, .. } = &*answer else { return Ok(Types::default()) };
@@ -303,11 +310,15 @@ impl Conversation<'_> {
         params: &[Value],
         last: bool,
     ) -> Result<Results, Failure> {
-        let statement = Statement { description: known.get().cloned(), ..statement.clone() };
+        let description = match (known.get(), statement.description.as_ref()) {
+            (Some(known), Some(declared)) => Some(Arc::new(known.with_declared_of(declared))),
+            (known, declared) => known.or(declared).cloned(),
+        };
+        let statement = Statement { description, ..statement.clone() };
         let results = self.execute(&statement, params, last).await?;
         if let Some(columns) = results.columns() {
-            let types = params.iter().map(Value::datatype);
-            known.get_or_init(|| Arc::new(Description::new(types.collect(), columns.into_owned())));
+            let types = || Description::types_of(statement.description.as_deref(), params);
+            known.get_or_init(|| Arc::new(Description::new(types(), columns.into_owned())));
         }
         Ok(results)
     }

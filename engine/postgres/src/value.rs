@@ -46,7 +46,7 @@ pub fn text(bytes: &[u8]) -> Result<Value, Report> {
 
 impl Parameter {
     /// The type that the engine gets; `None` is a text that adapts.
-    fn datatype(self) -> Option<DataType> {
+    pub(crate) fn datatype(self) -> Option<DataType> {
         let adapts = |of: DataType| {
             of == DataType::Text || matches!(of.element(), DataType::Char(_) | DataType::Enum(_) | DataType::Record)
         };

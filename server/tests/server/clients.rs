@@ -57,6 +57,9 @@ fn values_of_all_types_come_back() {
         let select = client.prepare_typed("SELECT $1 + 1, $2", &[Type::INT4, Type::VARCHAR]).await.unwrap();
         let row = client.query_one(&select, &[&1i32, &"x"]).await.unwrap();
         assert_eq!((row.get(0), row.get(1)), (2i64, "x"));
+        // A NULL has its declared type too.
+        let half = client.prepare_typed("SELECT (coalesce($1, 1) / 2)::text", &[Type::FLOAT8]).await.unwrap();
+        assert_eq!(client.query_one(&half, &[&None::<f64>]).await.unwrap().get::<_, &str>(0), "0.5");
     });
 }
 

@@ -133,6 +133,10 @@ impl Plan {
         })
     }
 
+    pub(crate) fn param_types(&self) -> &[Option<DataType>] {
+        &self.params
+    }
+
     /// Whether the plan can be reused: for these parameters, for the schema that the transaction sees, and with these
     /// options.
     pub fn is_valid(&self, params: &[Value], txn: &dyn Transaction, options: Options) -> Result<bool> {

@@ -36,7 +36,27 @@ struct Planned {
 impl Description {
     /// `params` are the types of the parameters for which the statement has these columns.
     pub fn new(params: Vec<Option<DataType>>, columns: Vec<Column>) -> Self {
-        Self { params, columns }
+        Self { params, columns: Some(columns), declared: Vec::new() }
+    }
+
+    /// Says only which types the client has declared for the parameters.
+    #[doc(hidden)]
+    pub fn of_declared(declared: Vec<Option<DataType>>) -> Self {
+        Self { params: Vec::new(), columns: None, declared }
+    }
+
+    /// These columns, with the declared types of the other description.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_declared_of(&self, other: &Self) -> Self {
+        Self { declared: other.declared.clone(), ..self.clone() }
+    }
+
+    /// The types of these values. A NULL has the type that was declared for it, if any.
+    #[doc(hidden)]
+    pub fn types_of(description: Option<&Self>, params: &[Value]) -> Vec<Option<DataType>> {
+        let declared = |at: usize| *description?.declared.get(at)?;
+        params.iter().enumerate().map(|(at, value)| value.datatype().or_else(|| declared(at))).collect()
     }
 
     /// Checks a later description of the same statement. With other parameters it may have other columns.
@@ -44,7 +64,7 @@ impl Description {
     /// # Errors
     /// 0A000 if the columns have changed.
     pub fn check(&self, later: &Self) -> Result<(), Error> {
-        if self.params != later.params || self.has(&later.columns) {
+        if self.params != later.params || later.columns.as_ref().is_none_or(|columns| self.has(columns)) {
             return Ok(());
         }
         // Drivers know these words.
@@ -55,8 +75,9 @@ impl Description {
 
     fn has(&self, columns: &[Column]) -> bool {
         let oid = |column: &Column| column.datatype.unwrap_or(DataType::Text).oid();
-        self.columns.len() == columns.len()
-            && self.columns.iter().zip(columns).all(|(known, new)| known.name == new.name && oid(known) == oid(new))
+        let Some(known) = &self.columns else { return true };
+        known.len() == columns.len()
+            && known.iter().zip(columns).all(|(known, new)| known.name == new.name && oid(known) == oid(new))
     }
 }
 
@@ -138,6 +159,11 @@ impl Prepared {
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Planned, Failure> {
+        if params.contains(&Value::Null)
+            && let Some(planned) = self.plan_for_typed_nulls(params, txn, environment)?
+        {
+            return Ok(planned);
+        }
         let cached = self.plan.read().clone();
         if let Some(planned) = cached
             && planned.plan.suits(environment)
@@ -150,6 +176,38 @@ impl Prepared {
         let planned = Planned { pattern: plan.pattern(), plan };
         *self.plan.write() = Some(planned.clone());
         Ok(planned)
+    }
+
+    /// `coalesce($1, 1) / 2` is 0.5 if the NULL is declared as a float. `None` if no type is declared, or if the statement needs
+    /// other ones: some drivers declare any type for a NULL.
+    fn plan_for_typed_nulls(
+        &self,
+        params: &[Value],
+        txn: &dyn Transaction,
+        environment: Environment<'_>,
+    ) -> Result<Option<Planned>, Failure> {
+        let description = environment.variables.and_then(Variables::inputs).and_then(Inputs::description);
+        let Some(description) = description.filter(|it| !it.declared.is_empty()) else { return Ok(None) };
+        let types = Description::types_of(Some(&description), params);
+        let cached = self.plan.read().clone().filter(|it| it.plan.param_types() == types && it.plan.suits(environment));
+        if let Some(planned) = cached
+            && planned.plan.is_valid(params, txn, environment.options)?
+        {
+            return Ok(Some(planned));
+        }
+        match Plan::new(&self.statement, &types, txn, environment) {
+            Ok(plan) => {
+                let planned = Planned { pattern: plan.pattern(), plan: Arc::new(plan) };
+                Ok(Some(self.plan.write().insert(planned).clone()))
+            }
+            Err(Failure::Sql(error))
+                if [SqlState::DATATYPE_MISMATCH, SqlState::UNDEFINED_FUNCTION, SqlState::CANNOT_COERCE]
+                    .contains(&error.state) =>
+            {
+                Ok(None)
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     /// Runs the statement. If it fails, its writes are rolled back, but not those of earlier statements.

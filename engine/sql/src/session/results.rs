@@ -42,6 +42,10 @@ impl Prepared {
         txn: &dyn Transaction,
         environment: Environment<'a>,
     ) -> Option<CacheSlot<'a>> {
+        // A key has the values of the parameters, and so not the type of a NULL.
+        if params.iter().zip(plan.param_types()).any(|(value, planned)| *value == Value::Null && planned.is_some()) {
+            return None;
+        }
         let variables = environment.variables?;
         let inputs = variables.inputs().filter(|inputs| inputs.caches.results.is_on())?;
         let source = Source { tables: plan.tables_of_pure_query()?, snapshot: txn.schema()? };

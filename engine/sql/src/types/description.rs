@@ -7,5 +7,8 @@ use super::{Column, DataType};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Description {
     pub(crate) params: Vec<Option<DataType>>,
-    pub(crate) columns: Vec<Column>,
+    /// `None` if the client has not seen them yet.
+    pub(crate) columns: Option<Vec<Column>>,
+    /// The declared types of the parameters of one execution. Empty unless one of these is NULL, whose value has no type.
+    pub(crate) declared: Vec<Option<DataType>>,
 }
