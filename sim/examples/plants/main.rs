@@ -136,8 +136,10 @@ fn patches(directory: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let mut patches = BTreeMap::new();
     let series = fs::read_to_string(directory.join("series")).context("run this in the root of the project")?;
     // The switch for the bugs is the only patch outside of the folders of the layers. Blind sets have a method of their own.
-    for (layer, name) in
-        series.lines().filter(|line| !line.starts_with("blind-")).filter_map(|line| line.split_once('/'))
+    for (layer, name) in series
+        .lines()
+        .filter(|line| !line.starts_with("blind-") && !line.starts_with("repaired/"))
+        .filter_map(|line| line.split_once('/'))
     {
         let path = directory.join(layer).join(format!("{name}.patch"));
         let patch = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;

@@ -94,8 +94,9 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
         }
         assert!(bugs.insert(name), "two bugs are named {name}");
     }
-    let blind = series.lines().filter_map(|line| line.strip_prefix("blind-")?.split_once('/'));
-    let bugs = &bugs - &blind.map(|(_, name)| name).collect();
+    // These folders are measured by `tools/plants/hunt`.
+    let hunted = series.lines().filter(|line| line.starts_with("blind-") || line.starts_with("repaired/"));
+    let bugs = &bugs - &hunted.filter_map(|line| line.rsplit('/').next()).collect();
     let results = read("tools/plants/results.tsv");
     let measured: BTreeSet<&str> = results.lines().skip(1).filter_map(|line| line.split('\t').next()).collect();
     assert_eq!(

@@ -193,12 +193,12 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     overrides.restrict(plan)
 }
 
-/// How many operations take about a third of a CPU second.
+/// How many operations take about 0.4 CPU seconds.
 fn affordable_operations(engine: &Engine) -> usize {
     let plain = match engine.storage {
-        StorageOptions::BTree { .. } => 1_200,
-        StorageOptions::Lsm { .. } => 1_500,
-        StorageOptions::BitCask { .. } | StorageOptions::Memory => 2_200,
+        StorageOptions::BTree { .. } => 2_400,
+        StorageOptions::Lsm { .. } => 2_400,
+        StorageOptions::BitCask { .. } | StorageOptions::Memory => 4_000,
     };
     if engine.encrypted { plain / 2 } else { plain }
 }

@@ -74,7 +74,7 @@ impl Ingredient for Action {
             format!("UPDATE {} SET n = n + 1, tag = k WHERE k {}", rows.table.name(), rows.test(session.mix))
         };
         let request = match *self {
-            Self::Syntax => Request::Query("SELECT FROM WHERE"),
+            Self::Syntax => Request::Query("SELECT (1"),
             Self::Parameter => Request::Prepared("SELECT k FROM lists WHERE k = $1", &[u64::MAX]),
             Self::Name => Request::Prepared("SELECT missing FROM lists", &[]),
             Self::Copy => Request::Copy("COPY lists (k, items, n, tag, pad) FROM STDIN", "-1\t\t0\t0\t\nx\t\t0\t0\t\n"),
