@@ -16,6 +16,10 @@ const PHASE_OPERATIONS: u8 = 25;
 /// So many of the latest steps can be repeated.
 const RECENT_STEPS: u8 = 16;
 
+/// A step of `large` costs as much as dozens of others. Without a bound in each window, a run can take ten times the usual time.
+const MAX_LARGE_STEPS: usize = 10;
+const WINDOW_STEPS: usize = 150;
+
 pub fn operations(ingredients: &BTreeSet<Kind>, count: u32, random: &mut impl Draw) -> Vec<Operation> {
     let kinds: Vec<Kind> = ingredients.iter().flat_map(|kind| vec![*kind; kind.weight()]).collect();
     let mut next_choices = || Choices(Dice::of([random.draw(), 0, 0, 0]));
@@ -88,6 +92,11 @@ impl Drawer {
             _ if choices.percent(self.phase.plain_percent) => Kind::Transactions.draw(&mut self.generators, choices),
             _ => choices.choose(&self.phase.kinds).draw(&mut self.generators, choices),
         };
+        let is_large = |step: &Step| step.kind() == Kind::Large;
+        let large_steps = self.earlier.iter().rev().take(WINDOW_STEPS).filter(|step| is_large(step)).count();
+        if is_large(&step) && large_steps >= MAX_LARGE_STEPS {
+            return Kind::Transactions.draw(&mut self.generators, choices);
+        }
         self.earlier.push(step.clone());
         step
     }
