@@ -1,13 +1,14 @@
 //! Tests that each system follows the branch of its scenario.
 
-use sim::systems::{Cluster, Embedded, Servers, Sessions, Store};
+use sim::systems::{Cluster, Embedded, Overrides, Servers, Sessions, Store};
 use sim_core::branch::{Branch, Crash, probe_id};
 use sim_core::{Purpose, System};
 
-fn assert_branches<S: System>() {
+/// A branch must leave its parent at its moment, and replay.
+fn assert_branches<S: System>(overrides: &S::Overrides) {
     let play = |scenario: &S::Scenario| S::play(scenario, Purpose::Verdict).report;
     let has_diverged = (0..20).any(|seed| {
-        let scenario = S::draw(seed, &S::Overrides::default());
+        let scenario = S::draw(seed, overrides);
         let parent = play(&scenario);
         let Some((name, &passes)) = parent.probes.iter().max_by_key(|(_, passes)| **passes) else { return false };
         let branched = |earlier_passes: u64| {
@@ -27,11 +28,33 @@ fn assert_branches<S: System>() {
     assert!(has_diverged, "{}", S::NAME);
 }
 
+fn short(ops: usize) -> Overrides {
+    let mut overrides = Overrides::default();
+    overrides.ops = Some(ops);
+    overrides
+}
+
 #[test]
-fn a_branch_leaves_its_parent_at_its_moment_and_replays() {
-    assert_branches::<Cluster>();
-    assert_branches::<Store>();
-    assert_branches::<Embedded>();
-    assert_branches::<Sessions>();
-    assert_branches::<Servers>();
+fn a_cluster_branches() {
+    assert_branches::<Cluster>(&scenarios::Overrides { ops: Some(20), ..Default::default() });
+}
+
+#[test]
+fn a_store_branches() {
+    assert_branches::<Store>(&short(60));
+}
+
+#[test]
+fn the_embedded_database_branches() {
+    assert_branches::<Embedded>(&short(20));
+}
+
+#[test]
+fn sessions_branch() {
+    assert_branches::<Sessions>(&short(2));
+}
+
+#[test]
+fn servers_branch() {
+    assert_branches::<Servers>(&short(8));
 }

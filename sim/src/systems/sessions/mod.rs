@@ -98,7 +98,8 @@ impl System for Sessions {
         scenario.options.configurations.validate()?;
         let maintenance_ppm = scenario.options.maintenance_ppm.unwrap_or(0);
         Invalid::unless_within("options.maintenance_ppm", maintenance_ppm.into(), 0, MILLION.into())?;
-        let is_of_disk = |fault: &Fault| !matches!(fault, Fault::Reconfigured { .. });
+        let is_of_disk =
+            |fault: &Fault| !matches!(fault, Fault::Reconfigured { .. } | Fault::Branch(Branch { crash: None, .. }));
         if let Some(life) = scenario.lives.iter().position(|life| life.faults.iter().any(is_of_disk)) {
             let reason = "sessions have no faults of the disk: use the system `embedded`".into();
             return Err(Invalid { field: format!("lives[{life}].faults"), reason });
