@@ -65,7 +65,10 @@ impl Ingredient for Action {
             Self::Name => &[SqlState::UNDEFINED_COLUMN],
             Self::Copy => &[SqlState::INVALID_TEXT_REPRESENTATION, SqlState::UNIQUE_VIOLATION],
             Self::Routine(_) => &[SqlState::RAISE_EXCEPTION],
-            Self::Batch { .. } => &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION],
+            // A read of the past is refused after a write, or before that if the clocks of the nodes disagree.
+            Self::Batch { .. } => {
+                &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE]
+            }
         }
     }
 
