@@ -67,10 +67,11 @@ fn the_bytes_decide_everything_but_the_choices_during_the_run() {
 #[test]
 fn the_first_seeds_have_all_features() {
     let scenarios: Vec<Scenario> = (0..30).map(draw).collect();
+    // One seed in twelve draws it, which is too few for a share among 30.
+    assert!(scenarios.iter().any(|s| s.workload.kind() == WorkloadKind::Generated));
     frequencies(
         &scenarios,
         [
-            ("generated SQL", |s| s.workload.kind() == WorkloadKind::Generated),
             ("the protocol", |s| s.protocol().is_some()),
             ("upkeep", |s| s.engine.upkeep.is_some()),
             ("encryption", |s| !s.engine.encrypted.is_empty()),
