@@ -44,7 +44,7 @@ pub(crate) fn subjects() -> Subjects {
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 
 /// The system of a seed, or `None` for the cluster. Of 20 seeds, 11 draw the cluster, 3 the servers, and 2 each a store, the embedded
-/// database and sessions. Their universes are so long that each system gets about a tenth of the CPU time or more.
+/// database and sessions. The universes of these three are sized to take about a tenth of the CPU time each.
 ///
 /// The first 30 seeds draw the cluster, so that the first runs of a user show one. So do all seeds if an override means something
 /// only to the cluster.
