@@ -56,7 +56,12 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     if seed < 30 || of_the_cluster != scenarios::Overrides::default() {
         return None;
     }
-    match below(&mut stream(seed, "system", 0), 20) { 0..2 => Some(of::<Store>()), 2..4 => Some(of::<Embedded>()), 4..6 => Some(of::<Sessions>()), 6..9 => Some(of::<Servers>()),_ => None,
+    match below(&mut stream(seed, "system", 0), 20) {
+        0..2 => Some(of::<Store>()),
+        2..4 => Some(of::<Embedded>()),
+        4..6 => Some(of::<Sessions>()),
+        6..9 => Some(of::<Servers>()),
+        _ => None,
     }
 }
 
