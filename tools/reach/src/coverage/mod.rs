@@ -16,7 +16,7 @@ use anyhow::{Context, ensure};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-pub use self::lines::Lines;
+use self::lines::Lines;
 use self::llvm::Llvm;
 use self::report::Report;
 use crate::project::{self, Program, Project};
@@ -74,14 +74,14 @@ pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
 }
 
 /// The programs with their counters.
-pub struct Instrumented<'p> {
+struct Instrumented<'p> {
     project: &'p Project,
     llvm: Llvm,
     programs: Vec<Program>,
 }
 
 impl<'p> Instrumented<'p> {
-    pub fn build(project: &'p Project) -> anyhow::Result<Self> {
+    fn build(project: &'p Project) -> anyhow::Result<Self> {
         // First, because the build takes minutes.
         let llvm = Llvm::find()?;
         let mut cargo = cargo(project, "build");
@@ -91,7 +91,7 @@ impl<'p> Instrumented<'p> {
     }
 
     /// A sweep always executes the same lines, so its counters are used again until `sim` changes.
-    pub fn sweep(&self, from: u64, seeds: u64) -> anyhow::Result<Lines> {
+    fn sweep(&self, from: u64, seeds: u64) -> anyhow::Result<Lines> {
         let (program, seeds) =
             (project::find(&self.programs, "sim")?, format!("{from}..{}", from.saturating_add(seeds)));
         let name = format!("sweep-{}", seeds.replace("..", "-"));

@@ -101,7 +101,9 @@ impl Finder<'_> {
 
 impl Visit<'_> for Finder<'_> {
     fn visit_expr_if(&mut self, choice: &syn::ExprIf) {
-        if !binds(&choice.cond) {
+        // A step check tests the engine, and is not tested itself.
+if self.text(&choice.cond).contains("should_check!") { return; }
+if !binds(&choice.cond) {
             self.add(&choice.cond, Mistake::NegatedCondition);
         }
         visit::visit_expr_if(self, choice);
@@ -134,6 +136,7 @@ impl Visit<'_> for Finder<'_> {
     fn visit_item(&mut self, item: &syn::Item) {
         match item {
             syn::Item::Const(_) | syn::Item::Static(_) => {}
+syn::Item::Mod(module) if module.ident == "tests" => {}
             syn::Item::Fn(function) if function.sig.constness.is_some() => {}
             _ => visit::visit_item(self, item),
         }
@@ -188,6 +191,7 @@ mod tests {
         fn check(a: u8, b: Option<u8>) -> Result<(), ()> {
             if a as u64 <= 3 { sync()?; }
             if let Some(b) = b && b != a { assert!(a < b); drop(b); }
+            if should_check!(NAME) { compare(); }
             Ok(())
         }";
 
