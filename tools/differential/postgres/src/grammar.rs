@@ -15,6 +15,7 @@ const TEMPLATES: &str = concat!(
     include_str!("definitions.txt"),
     include_str!("routines.txt"),
     include_str!("evaluations.txt"),
+    include_str!("spellings.txt"),
 );
 
 /// Rules that are no types, but give expressions that a query can select on their own.
