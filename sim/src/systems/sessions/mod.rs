@@ -157,8 +157,9 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let random = &mut source.stream("sessions", 0);
     let (count, split_ppm) = (8 + below(random, 8) as usize, below(random, 800_000) as u32);
     let split_ppm = if overrides.faults == Some(FaultsMode::None) { 0 } else { split_ppm };
-    let dialogue = |_| Dialogue {
-        topic: Topic::ALL[below(random, Topic::ALL.len() as u64) as usize],
+    let lots: Vec<Topic> = Topic::WEIGHTS.iter().flat_map(|&(topic, weight)| (0..weight).map(move |_| topic)).collect();
+let dialogue = |_| Dialogue {
+        topic: lots[below(random, lots.len() as u64) as usize],
         seed: random.draw() as u32,
         steps: 1 + below(random, DRAWN_STEPS) as u8,
     };
