@@ -37,6 +37,11 @@ knob! {
     FIRST_PART = "parallel.first_part", 64 << 10, at least 1
 }
 
+knob! {
+    /// The most memory of one part, even if `work_mem` allows more. The leader runs a part that needs more.
+    PART_MEMORY = "parallel.part_memory", 1 << 40, at least 0
+}
+
 /// Parts grow to so many times their first size, and rounds to so many parts for each worker.
 const GROWTH: usize = 16;
 
@@ -218,7 +223,7 @@ impl<'a> Division<'a> {
         work: &(impl Fn(Part<'_, 'a>) -> Result<Option<T>, Failure> + Sync),
     ) -> Vec<Outcome<T>> {
         let Self { node, position, sieves, tables, .. } = self;
-        let fork = self.ctx.fork(self.memory_per_part(parts.len()));
+        let fork = self.ctx.fork(self.memory_per_part(parts.len()).min(PART_MEMORY.get()));
         let outcomes: Vec<OnceLock<_>> = parts.iter().map(|_| OnceLock::new()).collect();
         let next = AtomicUsize::new(0);
         self.team.run(self.ctx.threads().min(parts.len()), &|txn| {

@@ -7,7 +7,7 @@
 use std::mem::swap;
 use std::ops::Range;
 
-use super::batch::{BATCH, Batch};
+use super::batch::{BATCH, Batch, WANTED};
 use crate::types::Value;
 
 /// Rows by position. Positions ascend in the order of insertion, with gaps.
@@ -41,8 +41,8 @@ impl Pile {
         }
         self.size += batch.size();
         let first = match self.batches.last_mut() {
-            // Merging small batches bounds the gaps: any two neighbours have more than `BATCH` rows together.
-            Some(last) if last.len() + count <= BATCH => {
+            // Merging small batches bounds the gaps: any two neighbours have more than `WANTED` rows together.
+            Some(last) if last.len() + count <= WANTED.get() => {
                 let before = last.len();
                 last.append(batch);
                 self.rows + (self.batches.len() - 1) * BATCH + before

@@ -122,7 +122,11 @@ impl Operator for Filter<'_> {
     }
 }
 
-/// Bytes of text after which a projection ends its batch early. Without it, 512 rows of long texts could exceed memory.
+knob! {
+    /// Bytes of text after which a projection ends its batch early. Without it, 512 rows of long texts could exceed memory.
+    pub(super) BATCH_TEXTS = "executor.batch_texts", MAX_TEXTS, at least 0
+}
+
 pub(super) const MAX_TEXTS: usize = 1 << 20;
 
 /// A projection with more columns makes smaller batches, and does not compare each column with each other one.
@@ -194,6 +198,7 @@ impl Operator for Project<'_> {
             return Ok(Some(batch));
         }
         let mut batch = Batch::with_capacity(self.exprs.len(), end - start);
+        let most_texts = BATCH_TEXTS.get();
         let mut texts = 0;
         for position in start..end {
             let row = input.row_mut(position);
@@ -208,7 +213,7 @@ impl Operator for Project<'_> {
             }
             batch.keep();
             // Values were moved only out of the rows up to here, so the others can wait for the next call.
-            if position + 1 < input.len() && (texts > MAX_TEXTS || position + 1 == end) {
+            if position + 1 < input.len() && (texts > most_texts || position + 1 == end) {
                 self.pending = Some((input, position + 1));
                 break;
             }

@@ -125,7 +125,7 @@ impl<'a> Sorter<'a> {
     fn write_run(&mut self) -> Result<(), Failure> {
         self.sort();
         let mut writer = Writer::new(self.ctx)?;
-        for entries in self.entries.chunks(BATCH) {
+        for entries in self.entries.chunks(WANTED.get()) {
             let rows = self.rows.take_rows(&entries.iter().map(|entry| entry.row as usize));
             for (entry, row) in entries.iter().zip(rows.iter()) {
                 let key = self.keys.get(entry.key);
@@ -144,7 +144,7 @@ impl<'a> Sorter<'a> {
         self.entries.truncate(count);
         let mut rows = Pile::new(self.width);
         let mut keys = Keys::default();
-        for entries in self.entries.chunks_mut(BATCH) {
+        for entries in self.entries.chunks_mut(WANTED.get()) {
             let positions = rows.push(self.rows.take_rows(&entries.iter().map(|entry| entry.row as usize)));
             for (entry, position) in entries.iter_mut().zip(positions) {
                 keys.next().extend_from_slice(self.keys.get(entry.key));
@@ -399,7 +399,7 @@ impl<'a> Sort<'a> {
         }
         // Top-N: whenever this many rows are in memory, all but the first `first` are dropped. Waiting for twice as
         // many keeps the cost of these passes proportional to the input.
-        let most = first.saturating_mul(2).max(2 * BATCH);
+        let most = first.saturating_mul(2).max(2 * WANTED.get());
         let mut last: Option<Last> = None;
         let of_keys = self.keys.iter().map(|key| &key.expr);
         let has_parts =
