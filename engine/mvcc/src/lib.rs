@@ -54,7 +54,7 @@ pub use spill::SpillId;
 pub use stages::{Ending, OpenStage, Stage, StageId};
 pub use store::Store;
 #[doc(hidden)]
-pub use store::{Checksum, ChecksumScan, Count, Era, Export, Head, Outgoing, Part, Written};
+pub use store::{Checksum, ChecksumScan, Count, Era, Export, Head, Outgoing, Part, Stored, Written};
 pub use txn::{Commit, Conflict, Txn};
 #[doc(hidden)]
 pub use unlocked::UnlockedReads;

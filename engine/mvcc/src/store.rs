@@ -11,6 +11,7 @@ mod copy;
 mod era;
 mod head;
 mod large;
+mod listing;
 mod outgoing;
 mod staging;
 
@@ -27,6 +28,7 @@ pub use self::era::Era;
 pub use self::head::Head;
 pub(crate) use self::large::Spilling;
 use self::large::Spills;
+pub use self::listing::Stored;
 pub use self::outgoing::Outgoing;
 pub use self::staging::Part;
 use super::checks::WINDOW;
@@ -648,6 +650,17 @@ impl<S: Storage> Store<S> {
     pub fn digest(&self) -> Result<u64, Error> {
         let mut hasher = crc32fast::Hasher::new();
         let mut bytes = 0u64;
+        self.for_each_live_pair(&mut |key, value| {
+            for part in [&key, &value] {
+                hasher.update(&(part.len() as u64).to_be_bytes());
+                hasher.update(part);
+                bytes += part.len() as u64;
+            }
+        })?;
+        Ok(bytes << 32 | u64::from(hasher.finalize()))
+    }
+
+    fn for_each_live_pair(&self, visit: &mut dyn FnMut(Vec<u8>, Vec<u8>)) -> Result<(), Error> {
         let garbage = Garbage::below(self.watermark, &self.storage, &self.stages)?;
         let mut pairs = self.storage.scan((Bound::Unbounded, layout::collected().1)).peekable();
         while let Some(pair) = pairs.next() {
@@ -656,12 +669,8 @@ impl<S: Storage> Store<S> {
             if key == SWEPT || self.is_garbage(&garbage, &key, next.map(|(key, _)| key.as_slice()))? {
                 continue;
             }
-            for part in [&key, &value] {
-                hasher.update(&(part.len() as u64).to_be_bytes());
-                hasher.update(part);
-                bytes += part.len() as u64;
-            }
+            visit(key, value);
         }
-        Ok(bytes << 32 | u64::from(hasher.finalize()))
+        Ok(())
     }
 }

@@ -35,7 +35,7 @@ fn outline(table: &Table, stored: &[u8]) -> String {
     format!("table {} ({}), checksum {:016x}", table.name, parts.join(", "), xxh3_64(stored))
 }
 
-fn line(tables: &[Table], key: &[u8], value: &[u8]) -> String {
+pub(super) fn line(tables: &[Table], key: &[u8], value: &[u8]) -> String {
     if let Some(table) = stored_table(key, value) {
         return format!("schema of {}", outline(&table, value));
     }

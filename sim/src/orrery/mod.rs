@@ -9,6 +9,7 @@ pub(crate) mod consistency;
 mod contents;
 mod decisions;
 mod disk;
+pub(crate) mod divergence;
 mod earlier;
 pub(crate) mod encryption;
 pub(crate) mod gauges;

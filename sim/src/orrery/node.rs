@@ -19,6 +19,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::causes::{Causes, Watch};
 use super::disk::NodeDisk;
+use super::divergence::Listing;
 use super::encryption::{self, Files};
 use super::postgres::{Host, Order, client_of};
 use super::running::{self, Running};
@@ -493,6 +494,12 @@ impl Node for OrreryNode {
 
     fn contents(&self, index: u64) -> Result<Vec<String>, String> {
         contents::lines(&self.node.machine().store(), index).map_err(|error| error.to_string())
+    }
+
+    fn first_difference(&self, other: &Self) -> Option<String> {
+        let [here, there] = [self, other].map(|it| Listing::of(&it.node.machine().store()).ok());
+        let [name, other_name] = [self, other].map(|it| format!("node {}", it.node.id()));
+        here?.first_difference(&there?, [&name, &other_name])
     }
 
     fn check_data(&self) -> Result<Option<Violation>, String> {

@@ -159,6 +159,10 @@ impl<S: System> Universe<S> {
                 together ^= decided;
             }
             drop(monitor);
+            if let Err(violation) = &mut result {
+                let mut others = (1..=self.scenario.nodes).filter(|other| *other != id);
+                violation.evidence.extend(others.find_map(|other| self.first_difference(id, node, other)));
+            }
             self.judge(result, id);
             self.record(&Occurrence::Applies { node: id, last, decided: together });
             slot.applied.set(last);
@@ -389,5 +393,12 @@ impl<S: System> Universe<S> {
         let Err(Violation { checker, anomaly, message, evidence, .. }) = result else { return };
         self.film_breach(node, &anomaly, &message);
         self.report(checker, &anomaly, message, evidence, Some(node));
+    }
+
+    /// Compares the data of a node with those of another one, unless that is down or has none.
+    pub(super) fn first_difference(&self, id: u8, node: &S::Node, other_id: u8) -> Option<String> {
+        let process = self.process(other_id)?;
+        let other = process.try_borrow().ok().filter(|other| !other.lacks_state() && !node.lacks_state())?;
+        self.node(id).disk.unseen(|| self.node(other_id).disk.unseen(|| node.first_difference(&other)))
     }
 }

@@ -301,7 +301,11 @@ impl<S: System> Universe<S> {
                 // Nodes that have applied the same log must hold the same data.
                 for (&id, state) in core.iter().zip(&states) {
                     if state.1 != states[0].1 {
-                        let message = format!("nodes {first} and {id} hold different data at position {}", state.0);
+                        let place =
+                            self.process(first).and_then(|node| self.first_difference(first, &node.borrow(), id));
+                        let place = place.map(|place| format!("; {place}")).unwrap_or_default();
+                        let message =
+                            format!("nodes {first} and {id} hold different data at position {}{place}", state.0);
                         let evidence = self.differences([first, id], state.0).await;
                         self.report("replicas", "divergence", message, evidence, Some(id));
                     }

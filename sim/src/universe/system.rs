@@ -243,6 +243,14 @@ pub trait Node {
 
     /// What the node holds at a log index, as sorted lines of text. Called when replicas differ, to show where.
     fn contents(&self, index: u64) -> Result<Vec<String>, String>;
+
+    /// Describes the oldest data in which two replicas differ, if there are any and both can be read.
+    fn first_difference(&self, _other: &Self) -> Option<String>
+    where
+        Self: Sized,
+    {
+        None
+    }
 }
 
 /// Something that a node holds, with a bound. A correct node may exceed the bound while it works, but not for long when

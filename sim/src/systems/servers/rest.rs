@@ -11,6 +11,7 @@ use super::machines::{Machine, World};
 use super::observer::Node;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::MILLION;
+use crate::orrery::divergence::Listing;
 use crate::orrery::{consistency, gauges};
 use crate::run::verdict::Verdict;
 use crate::universe::system::Gauge;
@@ -27,10 +28,7 @@ pub(super) enum Inspection {
     /// This gauge was above its bound in the last turn.
     Busy(Gauge),
     Unreadable(String),
-    Done {
-        applied: u64,
-        digest: u64,
-    },
+    Done(Listing),
 }
 
 impl Inspection {
@@ -44,7 +42,7 @@ impl Inspection {
         }
         match disk.unseen(|| check_data(node)) {
             Ok((_, Some(violation))) => return Err(violation),
-            Ok((digest, None)) => *self = Self::Done { applied: node.machine().applied(), digest },
+            Ok((data, None)) => *self = Self::Done(data),
             Err(error) => *self = Self::Unreadable(error.to_string()),
         }
         Ok(())
@@ -58,8 +56,8 @@ fn excess(node: &Node, disk: &SimDisk) -> Option<Gauge> {
     gauges.into_iter().find(|gauge| gauge.value > gauge.bound)
 }
 
-/// Checks the structure of the store. Returns its digest, and what is wrong with its rows.
-fn check_data(node: &Node) -> Result<(u64, Option<Violation>), mvcc::Error> {
+/// Checks the structure of the store. Returns its data, and what is wrong with its rows.
+fn check_data(node: &Node) -> Result<(Listing, Option<Violation>), mvcc::Error> {
     let store = node.machine().store();
     if let AnyStorage::BTree(tree) = store.storage() {
         tree.survey()?;
@@ -67,7 +65,7 @@ fn check_data(node: &Node) -> Result<(u64, Option<Violation>), mvcc::Error> {
     if let AnyStorage::Lsm(tree) = store.storage() {
         tree.check()?;
     }
-    Ok((store.digest()?, consistency::check(&store)?))
+    Ok((Listing::of(&store)?, consistency::check(&store)?))
 }
 
 impl World {
@@ -79,27 +77,29 @@ impl World {
             machine.inspection.replace(Inspection::Wanted);
         }
         let is_over = |machine: &Rc<Machine>| {
-            matches!(*machine.inspection.borrow(), Inspection::Done { .. } | Inspection::Unreadable(_))
+            matches!(*machine.inspection.borrow(), Inspection::Done(_) | Inspection::Unreadable(_))
         };
         self.within(REST_SECONDS, async || self.members().iter().all(is_over)).await;
-        let mut digests = BTreeMap::new();
+        let mut by_position: BTreeMap<u64, (String, Listing)> = BTreeMap::new();
         for machine in self.members() {
-            let (applied, digest) = self.result_of_inspection(&machine)?;
-            let (other, expected) = *digests.entry(applied).or_insert((machine.number, digest));
-            if digest != expected {
-                let message = format!("m{other} and m{} have different data at entry {applied}", machine.number);
+            let (name, data) = (format!("m{}", machine.number), self.result_of_inspection(&machine)?);
+            let Some((other, expected)) = by_position.get(&data.applied) else {
+                by_position.insert(data.applied, (name, data));
+                continue;
+            };
+            if let Some(place) = expected.first_difference(&data, [other, &name]) {
+                let message = format!("{other} and {name} have different data at entry {}; {place}", data.applied);
                 return Err(self.violation(Verdict::Safety, "members", "differs", message));
             }
         }
         Ok(())
     }
 
-    /// The applied index of a machine, and the digest of its data there.
-    fn result_of_inspection(&self, machine: &Machine) -> Result<(u64, u64), Verdict> {
+    fn result_of_inspection(&self, machine: &Machine) -> Result<Listing, Verdict> {
         let number = machine.number;
         self.record.compared("gauges", 1);
         match machine.inspection.take() {
-            Inspection::Done { applied, digest } => Ok((applied, digest)),
+            Inspection::Done(data) => Ok(data),
             Inspection::Unreadable(error) => {
                 let message = format!("the store of m{number} is damaged without a fault: {error}");
                 Err(self.violation(Verdict::Safety, "durability", "corruption", message))
