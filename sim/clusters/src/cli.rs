@@ -104,7 +104,7 @@ pub fn is_meant() -> bool {
     let mut words = words.flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='));
     match arguments.first().map(String::as_str) {
         Some(WORKER_COMMAND | CLIENT_COMMAND) => true,
-        Some("merge" | "replay" | "shrink" | "show" | "report" | "why") => {
+        Some("merge" | "replay" | "shrink" | "show" | "report" | "why" | "verify") => {
             words.filter_map(read).any(|file| file.system() == NAME)
         }
         _ => words

@@ -95,6 +95,10 @@ impl System for Programs {
         overrides.cluster.iter().flat_map(|cluster| &cluster.faults).map(|kind| kind.name()).collect()
     }
 
+    fn has_function(_: &str) -> bool {
+        false
+    }
+
     fn has_probe(_: &Probe) -> bool {
         false
     }

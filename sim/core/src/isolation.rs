@@ -5,9 +5,11 @@
 //!
 //! Every panic ends its run, even one that the system caught and turned into an error for one client.
 
+use std::backtrace::Backtrace;
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
+use std::sync::mpsc::{self, Sender};
 
 use crate::host::stacks;
 use crate::report::Report;
@@ -19,14 +21,30 @@ const THREAD: &str = "universe";
 thread_local! {
     /// The message and the place of the last panic on this thread, until the run ends.
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// Who wants the stacks of panics. The thread of a universe inherits it.
+    static BACKTRACES: RefCell<Option<Sender<Backtrace>>> = const { RefCell::new(None) };
 }
 
 /// Runs `play` on a new thread with a stack of this many bytes. It must [`catch`] the panics of its system.
 pub fn on_new_thread<T: Send>(stack_bytes: usize, play: impl FnOnce() -> T + Send) -> T {
     hook_panics();
+    let backtraces = BACKTRACES.with_borrow(Clone::clone);
+    let play = move || {
+        BACKTRACES.set(backtraces);
+        play()
+    };
     std::thread::scope(|scope| {
         stacks::spawn(scope, THREAD, stack_bytes, play).join().expect("panics are caught within the thread")
     })
+}
+
+/// Plays a universe, and also returns the stack of its first panic.
+pub(crate) fn with_backtrace<T>(play: impl FnOnce() -> T) -> (T, Option<Backtrace>) {
+    let (sender, receiver) = mpsc::channel();
+    BACKTRACES.set(Some(sender));
+    let result = play();
+    BACKTRACES.set(None);
+    (result, receiver.try_recv().ok())
 }
 
 /// Runs a system within [`on_new_thread`]. The error has the message and the place of a panic.
@@ -55,6 +73,9 @@ fn hook_panics() {
         panic::set_hook(Box::new(move |info| {
             if std::thread::current().name() == Some(THREAD) {
                 PANIC.set(Some(info.to_string().replace('\n', " ")));
+                if let Some(sender) = BACKTRACES.take() {
+                    _ = sender.send(Backtrace::force_capture());
+                }
             } else {
                 print(info);
             }

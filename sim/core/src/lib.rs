@@ -12,6 +12,7 @@
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | [`shrink`] | makes a failing scenario small |
+//! | `neighbours`, [`suspects`] | vary a failing scenario, and name the code that only the failing runs reach |
 //! | [`odds`] | finds the moment from which a failure was certain |
 //! | [`command`] | the command line of all programs that are built on the core |
 //!
@@ -29,6 +30,8 @@ pub mod digest;
 pub mod host;
 pub mod isolation;
 pub mod machine;
+#[doc(hidden)]
+pub mod neighbours;
 pub mod odds;
 #[doc(hidden)]
 pub mod overlaps;
@@ -41,6 +44,7 @@ pub mod saved;
 pub mod shrink;
 pub mod signal;
 pub mod story;
+pub mod suspects;
 pub mod sweep;
 mod system;
 pub mod tasks;

@@ -254,6 +254,16 @@ impl Report {
     }
 }
 
+/// A finding in a few lines, which leave room on the first screen.
+#[doc(hidden)]
+pub fn headline(Finding { checker, anomaly, message, .. }: &Finding) -> String {
+    const SHOWN: usize = 5 * WIDTH;
+    let mut text = format!("found by {checker}: {anomaly}\n");
+    let rest = if message.chars().count() > SHOWN { " …" } else { "" };
+    row(&mut text, "  ", &format!("{message:.SHOWN$}{rest}").replace('\n', " "));
+    text
+}
+
 /// A finding with all its lines.
 pub fn evidence(finding: &Finding) -> String {
     let Finding { checker, anomaly, message, evidence, .. } = finding;

@@ -95,6 +95,19 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
         true
     }
 
+    /// Whether a function of this program, like `my_engine::log::Log::append`, can be a [suspect](crate::suspects). Those of the
+    /// simulator and of the standard library never are.
+    fn has_function(_path: &str) -> bool {
+        true
+    }
+
+    /// Plays a scenario under an audit of its steps. Returns the functions that should have kept the rules that it breaks, in
+    /// order, each like `` `commit` in src/store.rs ``.
+    #[doc(hidden)]
+    fn broken_rules(_scenario: &Self::Scenario) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Converts a trace of an older format to [`System::FORMAT`].
     fn migrate(_trace: &mut serde_json::Value, _format: u32) {}
 }

@@ -10,13 +10,14 @@ use commands::files;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::neighbours::NeighbourCounts;
 use crate::saved::{self, Saved};
 use crate::verdict::Verdict;
 use crate::{System, digest, program};
 
 /// A scenario, and how its run ended.
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
-#[schemars(rename = "Trace", bound = "S::Scenario: JsonSchema", deny_unknown_fields)]
+#[schemars(rename = "Trace", bound = "S::Scenario: JsonSchema", deny_unknown_fields, transform = allow_neighbours)]
 pub struct Trace<S: System> {
     /// The version of this format.
     pub format: u32,
@@ -33,7 +34,19 @@ pub struct Trace<S: System> {
     pub scenario: S::Scenario,
 }
 
-/// A trace as it is stored, with the name of its system.
+fn allow_neighbours(schema: &mut schemars::Schema) {
+    let description = "How many neighbours failed at that revision. `shrink` and `verify --record` write it.";
+    let properties = schema.get_mut("properties").expect("a trace has fields");
+    properties["neighbours"] = serde_json::json!({ "description": description, "type": "object" });
+}
+
+/// How many neighbours failed when a trace was written. All counts are 0 if none were played.
+pub(crate) fn neighbours(file: &Saved) -> NeighbourCounts {
+    let stored = serde_json::from_slice::<Stored<serde::de::IgnoredAny>>(file.json());
+    stored.ok().and_then(|stored| stored.neighbours).unwrap_or_default()
+}
+
+/// A trace as it is stored, with the name of its system and the failures of its neighbours.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "struct Trace")]
 struct Stored<Scenario> {
@@ -45,27 +58,28 @@ struct Stored<Scenario> {
     digest: String,
     #[serde(default = "digest::first_version")]
     digest_version: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    neighbours: Option<NeighbourCounts>,
     scenario: Scenario,
+}
+
+impl<Scenario: Serialize> Stored<Scenario> {
+    fn json(&self) -> Vec<u8> {
+        let mut json = serde_json::to_vec_pretty(self).expect("a trace is valid JSON");
+        json.push(b'\n');
+        json
+    }
 }
 
 impl<S: System> Serialize for Trace<S> {
     fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
-        let stored = Stored {
-            format: self.format,
-            system: saved::field(S::NAME),
-            revision: self.revision.clone(),
-            outcome: self.outcome.clone(),
-            digest: self.digest.clone(),
-            digest_version: self.digest_version,
-            scenario: &self.scenario,
-        };
-        stored.serialize(serializer)
+        self.stored(None).serialize(serializer)
     }
 }
 
 impl<'de, S: System> Deserialize<'de> for Trace<S> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Stored { format, system, revision, outcome, digest, digest_version, scenario } =
+        let Stored { format, system, revision, outcome, digest, digest_version, scenario, .. } =
             Stored::deserialize(deserializer)?;
         saved::check_field(system.as_deref(), S::NAME)?;
         Ok(Self { format, revision, outcome, digest, digest_version, scenario })
@@ -182,9 +196,24 @@ impl<S: System> Trace<S> {
 
     /// The content of its file.
     pub(crate) fn json(&self) -> Vec<u8> {
-        let mut json = serde_json::to_vec_pretty(self).expect("a trace is valid JSON");
-        json.push(b'\n');
-        json
+        self.stored(None).json()
+    }
+
+    pub(crate) fn save_with(&self, neighbours: NeighbourCounts, path: &Path) -> Result<(), Error<S>> {
+        Ok(files::write(path, &self.stored(Some(neighbours)).json())?)
+    }
+
+    fn stored(&self, neighbours: Option<NeighbourCounts>) -> Stored<&S::Scenario> {
+        Stored {
+            format: self.format,
+            system: saved::field(S::NAME),
+            revision: self.revision.clone(),
+            outcome: self.outcome.clone(),
+            digest: self.digest.clone(),
+            digest_version: self.digest_version,
+            neighbours,
+            scenario: &self.scenario,
+        }
     }
 
     /// Checks whether a trace can be written to this path, so that a long run does not fail at its end.

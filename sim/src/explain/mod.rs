@@ -16,7 +16,6 @@ pub(crate) mod plain;
 pub(crate) mod post_mortem;
 pub(crate) mod recording;
 mod statements;
-mod suspects;
 pub(crate) mod text;
 
 pub use crate::inspect;

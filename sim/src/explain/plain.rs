@@ -1,10 +1,10 @@
 //! Explains the run of any system by its [story](sim_core::Played::story): as text, as a film, and as a page.
 
 use sim_core::report::{self, Report};
-use sim_core::{Note, Played, Purpose, System};
+use sim_core::{Note, Played, Purpose, System, suspects};
 
+use crate::explain::html;
 use crate::explain::narrate::{Decisive, Sentence, moment};
-use crate::explain::{html, suspects};
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 
@@ -20,8 +20,6 @@ pub(crate) struct Run {
     /// The text of the report, with the remarks of the system.
     happened: String,
     story: Vec<Note>,
-    /// The places at which similar runs differ if they fail.
-    suspects: Vec<String>,
 }
 
 impl Run {
@@ -29,7 +27,7 @@ impl Run {
         let Played { report, story, .. } = S::play(scenario, Purpose::Story);
         let (rows, drawn) = (S::describe(scenario).rows, report::draw::<S>(scenario));
         let (happened, report) = (report.text(), report.without_remarks());
-        Self { suspects: suspects::of_system::<S>(scenario, &report), rows, drawn, happened, report, story }
+        Self { rows, drawn, happened, report, story }
     }
 }
 
@@ -44,15 +42,17 @@ pub(crate) fn events(story: &[Note]) -> Vec<Event> {
 }
 
 /// Tells what was found and what came last before it, and then the scenario and the whole story.
-pub(crate) fn show(Run { drawn, report, happened, story, suspects, .. }: &Run) -> (String, Verdict) {
+pub(crate) fn show(Run { drawn, report, happened, story, .. }: &Run) -> (String, Verdict) {
     let mut text = String::new();
-    if let Some(Finding { checker, anomaly, message, evidence, .. }) = report.outcome.finding() {
-        text = format!("found by {checker}: {anomaly}\n");
-        for line in [message].into_iter().chain(evidence) {
-            report::row(&mut text, "  ", line);
+    if let Some(finding) = report.outcome.finding() {
+        text = report::headline(finding) + "\n";
+        if !finding.evidence.is_empty() {
+            text.push_str("the evidence\n");
+            for line in &finding.evidence {
+                report::row(&mut text, "  ", line);
+            }
+            text.push('\n');
         }
-        text.push('\n');
-        text.push_str(&suspects::section(suspects));
         text.push_str("before it\n");
         tell(&mut text, &story[story.len().saturating_sub(LED_THERE)..]);
         text.push('\n');
@@ -69,7 +69,12 @@ fn tell(text: &mut String, notes: &[Note]) {
     }
 }
 
-pub(crate) fn page(run: &Run, replay: &str) -> (String, Verdict) {
+pub(crate) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
+    let run = Run::of::<S>(scenario);
+    render(&run, &suspects::section::<S>(scenario, &run.report.outcome), replay)
+}
+
+fn render(run: &Run, suspects: &str, replay: &str) -> (String, Verdict) {
     let Report { seed, outcome, counts, .. } = &run.report;
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let sentence =
@@ -87,7 +92,7 @@ pub(crate) fn page(run: &Run, replay: &str) -> (String, Verdict) {
         checker: found.checker,
         anomaly: found.anomaly,
         message: found.message,
-        evidence: suspects::after(found.evidence, &run.suspects),
+        evidence: found.evidence.into_iter().chain(suspects.lines().map(str::to_owned)).collect(),
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         decisive: outcome.finding().map(decisive),

@@ -7,6 +7,7 @@ use commands::Progress;
 use scenarios::{Scenario, Told};
 use sim_core::host::cores;
 use sim_core::report::Undone as _;
+use sim_core::suspects;
 
 use crate::explain::compare::{compare, same_names};
 use crate::explain::html::{self, Edge, Operation};
@@ -14,9 +15,9 @@ use crate::explain::narrate::Account;
 use crate::explain::near::{self, Near};
 use crate::explain::odds::{self, Odds};
 use crate::explain::recording::Recording;
-use crate::explain::suspects;
 use crate::host::{WallClock, interrupt};
 use crate::play::{play, watch};
+use crate::run::Cluster;
 use crate::run::film::{Event, FAULTS_STOPPED, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::universe::Watch;
@@ -38,8 +39,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
     let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, replay) };
-    page.evidence =
-        suspects::after(page.evidence, &suspects::of_cluster(scenario, &recording.report, &recording.footage.film));
+    page.evidence.extend(suspects::section::<Cluster>(scenario, &recording.report.outcome).lines().map(str::to_owned));
     (html::render(&page), recording.report.outcome)
 }
 

@@ -4,7 +4,6 @@ use scenarios::Scenario;
 
 use crate::explain::names::describe;
 use crate::explain::narrate::{Account, Decisive, Sentence, moment};
-use crate::explain::suspects;
 use crate::play::watch;
 use crate::run::report;
 use crate::run::verdict::Verdict;
@@ -15,7 +14,7 @@ pub(crate) fn show(scenario: &Scenario) -> (String, Verdict) {
     let account = Account::of(&footage, &report.outcome);
     let mut text = match &report.outcome {
         Verdict::Rule(finding) => sim_core::report::evidence(finding).trim_start().to_owned(),
-        _ => found(&account, &suspects::of_cluster(scenario, &report, &footage.film)),
+        _ => found(&account),
     };
     text.push_str(&report::draw(scenario));
     if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
@@ -44,15 +43,13 @@ fn told(sentence: &Sentence) -> String {
 }
 
 /// Tells what was found and what led to it. Returns an empty text if the run passed.
-fn found(account: &Account, suspects: &[String]) -> String {
+fn found(account: &Account) -> String {
     let (Some(finding), Some(decisive)) = (&account.finding, &account.decisive) else { return String::new() };
-    let mut text = format!("found by {}: {}\n", finding.checker, finding.anomaly);
-    lines(&mut text, [finding.message.clone()].into_iter());
+    let mut text = sim_core::report::headline(finding);
     text.push_str("\nthe decisive moment\n");
     let Decisive { at_ns, text: what, .. } = decisive;
     lines(&mut text, [format!("{}  {what}", moment(*at_ns))].into_iter());
     text.push('\n');
-    text.push_str(&suspects::section(suspects));
     let before = account.before();
     if !before.is_empty() {
         text.push_str("before it\n");

@@ -44,7 +44,7 @@ pub(super) fn adapter<S: System<Overrides = Overrides>>(
 ) -> Adapter<S> {
     let mut adapter = Adapter::new(about, &[Flag::Ops], faults, Overrides::of, branching);
     adapter.show = |scenario| plain::show(&plain::Run::of::<S>(scenario));
-    adapter.page = |scenario, replay| plain::page(&plain::Run::of::<S>(scenario), replay);
+    adapter.page = plain::page::<S>;
     adapter.instrumented()
 }
 

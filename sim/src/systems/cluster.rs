@@ -12,6 +12,7 @@ use sim_core::{Description, Note, Played, Purpose, System, saved};
 
 use crate::explain::narrate::{Account, Sentence};
 use crate::play::watch;
+use crate::run::film::What;
 use crate::run::remarks::Remarks;
 use crate::run::report::{self, Report};
 use crate::run::{Cluster, migrate, trace};
@@ -87,6 +88,23 @@ impl System for Cluster {
             && overrides.fault_classes.is_none()
             && overrides.file.is_none();
         if is_hostile { report::countable().collect() } else { Vec::new() }
+    }
+
+    fn has_function(path: &str) -> bool {
+        super::is_of_orrery(path)
+    }
+
+    fn broken_rules(scenario: &Scenario) -> Vec<String> {
+        let (_, footage) = watch(scenario, Watch { film: true, ..Watch::default() });
+        let mut places = Vec::new();
+        for event in footage.film {
+            if let What::Mistake { place, .. } = event.what
+                && !places.contains(&place)
+            {
+                places.push(place);
+            }
+        }
+        places
     }
 
     fn migrate(trace: &mut serde_json::Value, format: u32) {

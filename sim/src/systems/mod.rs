@@ -40,6 +40,11 @@ pub(crate) fn subjects() -> Subjects {
     subjects
 }
 
+/// Whether a function is in a crate of the engine, or in the server.
+fn is_of_orrery(path: &str) -> bool {
+    path.starts_with("engine") || path.starts_with("server::")
+}
+
 /// The name of a system, and what draws its universe.
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 

@@ -7,7 +7,7 @@ use commands::files;
 use engine_base::probe::{self, Probe};
 
 use super::line::{Command, SweepCommand};
-use super::{Choices, Flag, Reports, Subjects, Sweep, Why, print, runs, story};
+use super::{Choices, Flag, Reports, Subjects, Sweep, Why, print, runs, showing, story};
 use crate::brief::Detail;
 use crate::hardware::faults::FaultName;
 use crate::odds::{self, Fork};
@@ -28,7 +28,7 @@ pub struct Adapter<S: System> {
     pub draw_any: Draw<S>,
     /// The system's own search: for `--guided --corpus`, and for `--guided` if it cannot branch. `None` refuses these.
     pub sweep_guided: Option<Search<S>>,
-    /// Plays a scenario, and returns its text for `show`.
+    /// Plays a scenario, and returns its text for `show`. The suspects of a failure are put after the first paragraph.
     pub show: fn(&S::Scenario) -> (String, Verdict),
     /// Plays a scenario, and returns its HTML for `report`. It also gets the command that replays the run.
     pub page: fn(&S::Scenario, &str) -> (String, Verdict),
@@ -230,7 +230,12 @@ impl<S: System> Subject for Adapter<S> {
     }
 
     fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)> {
-        Ok((self.show)(&self.open(file)?.scenario))
+        let (scenario, mut text) = (self.open(file)?.scenario, String::new());
+        let outcome = showing::tell::<S>(&scenario, (self.show)(&scenario), &mut |part| {
+            text.push_str(part);
+            Ok(())
+        })?;
+        Ok((text, outcome))
     }
 
     fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()> {
@@ -253,10 +258,11 @@ impl<S: System> Subject for Adapter<S> {
                 shrink.run::<S>(&files[0])
             }
             Command::Show { .. } => {
-                let (text, outcome) = self.show(&files[0])?;
-                print(&text)?;
-                Ok(outcome.exit_code())
+                let trace = self.open(&files[0])?;
+                showing::announce(&trace);
+                Ok(showing::tell::<S>(&trace.scenario, (self.show)(&trace.scenario), &mut print)?.exit_code())
             }
+            Command::Verify(verify) => verify.run(&files[0], &self.open(&files[0])?),
             Command::Report { out, .. } => self.report(&files[0], out),
             Command::Why(why) => self.why(&self.open(&files[0])?.scenario, why),
         }

@@ -21,14 +21,14 @@ use crate::verdict::Verdict;
 use crate::{System, program, report, shrink};
 
 #[derive(Args)]
-struct Jobs {
+pub(super) struct Jobs {
     /// How many universes to play in parallel [default: the number of cores]
     #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
 }
 
 impl Jobs {
-    fn count(&self) -> usize {
+    pub(super) fn count(&self) -> usize {
         self.jobs.map_or_else(cores, usize::from)
     }
 }
@@ -160,7 +160,7 @@ impl Reports {
                 Ok(small) => {
                     path = path.with_extension("min.json");
                     trace = small.trace();
-                    trace.save(&path)?;
+                    small.save(&path)?;
                     eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
                     if let Verdict::Rule(finding) = &trace.outcome {
                         eprint!("{}", report::evidence(finding));

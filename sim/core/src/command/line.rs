@@ -10,6 +10,7 @@ use commands::files;
 
 use super::adapter::Offer;
 use super::file_kind::FileKind;
+use super::verify::Verify;
 use super::{Choices, Merge, Reports, Shrink, Subjects, Sweep, Task, Why, help, refuse_same, runs, spare_input};
 use crate::brief::Detail;
 use crate::saved::Saved;
@@ -106,6 +107,8 @@ pub(super) enum Command {
     },
     /// Plot the probability of a failure over time, and find when it became certain
     Why(Why),
+    /// Play a trace and its neighbours, and tell whether its bug is repaired
+    Verify(Verify),
 }
 
 #[derive(Args)]
@@ -204,6 +207,13 @@ impl CommandLine {
                     return result;
                 }
                 file
+            }
+            Command::Verify(verify) => {
+                let run = || {
+                    let trace = Saved::read(&verify.path)?;
+                    all.of_trace(&trace)?.run(command, &[trace], all)
+                };
+                return Ok(run().unwrap_or_else(|error| Verify::exit_code_of(&error)));
             }
             Command::Shrink(shrink) => shrink.read()?,
             Command::Report { path, out } => {

@@ -11,9 +11,11 @@ mod file_kind;
 mod help;
 mod line;
 mod runs;
+mod showing;
 mod story;
 mod subjects;
 mod sweeps;
+mod verify;
 
 use std::io::Write;
 use std::path::Path;

@@ -123,7 +123,7 @@ pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Optio
     interrupt::listen()?;
     let shrunk = shrink::shrink::<S>(&trace.scenario, options)
         .with_context(|| format!("cannot shrink {}", file.path().display()))?;
-    shrunk.trace().save(out)?;
+    shrunk.save(out)?;
     if json {
         print_json(&shrunk)?;
     } else {

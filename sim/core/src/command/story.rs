@@ -1,7 +1,7 @@
 //! Explains a run by its [story](crate::Played::story), as text and as a page. A system gets these unless it has better ones.
 
 use crate::verdict::Verdict;
-use crate::{Purpose, System, report};
+use crate::{Purpose, System, report, suspects};
 
 const STYLE: &str =
     ":root { color-scheme: light dark } body { font-family: system-ui; margin: 2rem } pre { white-space: pre-wrap }";
@@ -26,12 +26,14 @@ fn play<S: System>(scenario: &S::Scenario) -> Sections {
 
 pub(super) fn text<S: System>(scenario: &S::Scenario) -> (String, Verdict) {
     let Sections { drawn, story, result, outcome } = play::<S>(scenario);
-    (format!("{drawn}\nwhat happens\n{story}\n{result}"), outcome)
+    let found = outcome.finding().map(|finding| report::headline(finding) + "\n").unwrap_or_default();
+    (format!("{found}{drawn}\nwhat happens\n{story}\n{result}"), outcome)
 }
 
 /// `replay` is the command that plays the run again.
 pub(super) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
     let Sections { drawn, story, result, outcome } = play::<S>(scenario);
+    let result = format!("{result}\n{}", suspects::section::<S>(scenario, &outcome));
     let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;");
     let title = escape(&format!("universe {}: {}", S::seed(scenario), outcome.signature()));
     let head = format!(

@@ -5,6 +5,7 @@
 //! process ends with an error, as it does without memory. That says nothing about the system, so it is no verdict.
 
 use std::io;
+use std::ops::Range;
 use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use corosensei::stack::DefaultStack;
@@ -36,6 +37,14 @@ pub fn spawn_worker<'scope, T: Send + 'scope>(
     work: impl FnOnce() -> T + Send + 'scope,
 ) -> ScopedJoinHandle<'scope, T> {
     spawn(scope, "worker", SHALLOW, work)
+}
+
+/// Works on each index with a worker of its own, and returns the results in order.
+pub(crate) fn in_parallel<T: Send>(indexes: Range<usize>, work: &(dyn Fn(usize) -> T + Sync)) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = indexes.map(|index| spawn_worker(scope, move || work(index))).collect();
+        threads.into_iter().map(|thread| thread.join().expect("panics are caught within")).collect()
+    })
 }
 
 fn refused(what: &str, bytes: usize, error: &io::Error) -> ! {

@@ -14,19 +14,23 @@
 //! time runs out.
 
 mod ddmin;
+mod proposals;
 mod size;
 mod trials;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::host::interrupt;
+use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
-use crate::{Played, Purpose, System};
+use crate::verdict::Verdict;
+use crate::{Played, Purpose, System, isolation};
 pub use ddmin::ddmin;
+pub(crate) use proposals::proposals;
 use trials::{Growth, Trial, Trials};
 
 pub use size::{Dimension, Size};
@@ -87,47 +91,69 @@ pub enum Error<S: System> {
 
 /// Shrinks a valid scenario that fails.
 pub fn shrink<S: System>(scenario: &S::Scenario, options: &Options) -> Result<Shrunk<S>, Error<S>> {
-    let original = trial::<S>(scenario);
+    let mut original = trial::<S>(scenario, Plays::Once);
+    if original.report.outcome.is_pass() {
+        original = trial::<S>(scenario, Plays::Twice);
+    }
     if original.report.outcome.is_pass() {
         return Err(Error::Passes);
     }
-    let trials = Trials::new(original, options);
-    let mut shrinker = Shrinker::<S> { trials, best: scenario.clone(), other_seeds: 0, steps: 0, failure: None };
+    let plays = Plays::like(&original);
+    let mut trials = Trials::new(original, options.clone());
+    let mut shrinker = Shrinker::<S>::new(Mode::Playing(&mut trials), scenario);
     S::shrink(&mut shrinker);
-    let Shrinker { mut trials, best, steps, failure, .. } = shrinker;
+    let Shrinker { best, steps, failure, .. } = shrinker;
     if let Some(error) = failure {
         return Err(error.into());
     }
     let out_of_time = trials.out_of_time();
-    let report = S::play(&best, Purpose::Verdict).report;
+    let once = || S::play(&best, Purpose::Verdict).report;
+    let report = if plays == Plays::Twice { isolation::twice(once) } else { once() };
     // The first of these is the scenario itself.
     let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
-    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index]));
+    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], plays));
     let Trials { original, played, cpu_us, .. } = trials;
     let (before, after) = (original.size, S::size(&best, &report));
     Ok(Shrunk { scenario: best, report, gain: Gain { before, after, steadiness, played, steps, cpu_us, out_of_time } })
 }
 
-fn trial<S: System>(scenario: &S::Scenario) -> Trial {
-    let Played { report, idle, .. } = S::play(scenario, Purpose::Shrinking);
+/// How often each candidate is played. Only a second run shows that a scenario is not deterministic.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Plays {
+    Once,
+    Twice,
+}
+
+impl Plays {
+    fn like(original: &Trial) -> Self {
+        if matches!(original.report.outcome, Verdict::Determinism(_)) { Self::Twice } else { Self::Once }
+    }
+}
+
+fn trial<S: System>(scenario: &S::Scenario, plays: Plays) -> Trial {
+    let once = || S::play(scenario, Purpose::Shrinking);
+    let Played { report, idle, .. } = match plays {
+        Plays::Once => once(),
+        Plays::Twice => isolation::twice(|| once().report).into(),
+    };
     Trial { size: S::size(scenario, &report), report: report.without_remarks(), idle }
 }
 
-fn trial_if_valid<S: System>(scenario: &S::Scenario) -> Option<Trial> {
-    S::validate(scenario).is_ok().then(|| trial::<S>(scenario))
+fn trial_if_valid<S: System>(scenario: &S::Scenario, plays: Plays) -> Option<Trial> {
+    S::validate(scenario).is_ok().then(|| trial::<S>(scenario, plays))
 }
 
 /// Returns the scenarios, followed by `count` copies of them in turn, each with another seed.
 pub fn with_other_seeds<S: System>(scenarios: &[S::Scenario], count: usize) -> Vec<S::Scenario> {
-    let copies = scenarios.iter().cycle().zip(1..=count as u64);
-    let copies = copies.map(|(scenario, by)| S::with_seed(scenario.clone(), S::seed(scenario).wrapping_add(by)));
+    let copies = scenarios.iter().cycle().zip(1..=count);
+    let copies = copies.map(|(scenario, by)| with_later_seed::<S>(scenario, by));
     scenarios.iter().cloned().chain(copies).collect()
 }
 
 /// Holds the smallest scenario so far, and tries the candidates that a system proposes. An invalid candidate counts as one
 /// that passes.
 pub struct Shrinker<'a, S: System> {
-    trials: Trials<'a>,
+    mode: Mode<'a, S>,
     best: S::Scenario,
     other_seeds: usize,
     steps: u64,
@@ -135,7 +161,23 @@ pub struct Shrinker<'a, S: System> {
     failure: Option<trace::Error<S>>,
 }
 
-impl<S: System> Shrinker<'_, S> {
+enum Mode<'a, S: System> {
+    Playing(&'a mut Trials),
+    /// The candidates become [neighbours](crate::neighbours), and none is adopted.
+    Collecting(&'a mut Vec<S::Scenario>),
+}
+
+impl<'a, S: System> Shrinker<'a, S> {
+    fn new(mode: Mode<'a, S>, scenario: &S::Scenario) -> Self {
+        Self { mode, best: scenario.clone(), other_seeds: 0, steps: 0, failure: None }
+    }
+
+    /// Whether the candidates are only collected, as the neighbours of the scenario. A system can then skip the passes that are
+    /// costly, or that change much at once.
+    pub fn collects_neighbours(&self) -> bool {
+        matches!(self.mode, Mode::Collecting(_))
+    }
+
     /// The smallest scenario so far.
     pub fn best(&self) -> &S::Scenario {
         &self.best
@@ -148,7 +190,7 @@ impl<S: System> Shrinker<'_, S> {
 
     /// Whether no more candidates are played.
     pub fn out_of_time(&self) -> bool {
-        self.failure.is_some() || self.trials.out_of_time()
+        self.failure.is_some() || matches!(&self.mode, Mode::Playing(trials) if trials.out_of_time())
     }
 
     /// Sets how many other seeds [`Shrinker::reduce`] tries for each set of candidates. They cost many runs, so they pay
@@ -174,6 +216,10 @@ impl<S: System> Shrinker<'_, S> {
     pub fn adopt(&mut self, mut candidates: Vec<S::Scenario>) -> bool {
         // A pass that changes nothing must not count as progress, or the passes would never end.
         candidates.retain(|candidate| *candidate != self.best);
+        if let Mode::Collecting(proposed) = &mut self.mode {
+            proposed.extend(candidates.into_iter().take(proposals::PARTS));
+            return false;
+        }
         self.take_first(candidates).is_some()
     }
 
@@ -184,7 +230,14 @@ impl<S: System> Shrinker<'_, S> {
         with: impl Fn(&S::Scenario, Vec<T>) -> S::Scenario,
     ) {
         let whole = self.best.clone();
+        if let Mode::Collecting(proposed) = &mut self.mode {
+            proposed.extend(proposals::without_parts(&list(&whole)).map(|kept| with(&whole, kept)));
+            return;
+        }
         ddmin(list(&whole), |lists| {
+            if self.out_of_time() {
+                return None;
+            }
             let seed = S::seed(&self.best);
             let smaller: Vec<_> = lists.iter().map(|list| S::with_seed(with(&whole, list.clone()), seed)).collect();
             Some(self.take_first(with_other_seeds::<S>(&smaller, self.other_seeds))? % lists.len())
@@ -201,19 +254,19 @@ impl<S: System> Shrinker<'_, S> {
     }
 
     fn first(&mut self, candidates: &[S::Scenario], growth: Growth) -> Option<(usize, Trial)> {
-        if self.failure.is_some() {
-            return None;
-        }
-        self.trials.first(candidates.len(), &|index| trial_if_valid::<S>(&candidates[index]), growth)
+        let (Mode::Playing(trials), None) = (&mut self.mode, &self.failure) else { return None };
+        let plays = Plays::like(&trials.original);
+        trials.first(candidates.len(), &|index| trial_if_valid::<S>(&candidates[index], plays), growth)
     }
 
     /// Continues with the first candidate that fails in the same way, and returns its index.
     fn take_first(&mut self, mut candidates: Vec<S::Scenario>) -> Option<usize> {
         let (index, Trial { report, size, .. }) = self.first(&candidates, Growth::Refused)?;
+        let Mode::Playing(trials) = &self.mode else { return None };
         self.best = candidates.swap_remove(index);
         self.steps += 1;
-        self.trials.progress.say(size.line());
-        if let Some(directory) = &self.trials.options.steps {
+        trials.progress.say(size.line());
+        if let Some(directory) = &trials.options.steps {
             let path = directory.join(format!("{:04}.json", self.steps));
             self.failure = Trace::<S>::new(self.best.clone(), report.digest, report.outcome).save(&path).err();
         }
@@ -225,6 +278,12 @@ impl<S: System> Shrunk<S> {
     /// The trace of the small scenario.
     pub fn trace(&self) -> Trace<S> {
         Trace::new(self.scenario.clone(), self.report.digest.clone(), self.report.outcome.clone())
+    }
+
+    /// Saves that trace with its steadiness, which `verify` later shows as the failures before.
+    pub(crate) fn save(&self, path: &Path) -> Result<(), trace::Error<S>> {
+        let reseeded = FailureCount { failed: self.gain.steadiness, played: OTHER_DICE };
+        self.trace().save_with(NeighbourCounts { reseeded, ..NeighbourCounts::default() }, path)
     }
 }
 

@@ -28,9 +28,9 @@ pub(super) enum Growth {
     Allowed,
 }
 
-pub(super) struct Trials<'a> {
+pub(super) struct Trials {
     pub original: Trial,
-    pub options: &'a Options,
+    pub options: Options,
     pub progress: Progress,
     /// How many universes were played, with the original.
     pub played: u64,
@@ -38,8 +38,8 @@ pub(super) struct Trials<'a> {
     clock: WallClock,
 }
 
-impl<'a> Trials<'a> {
-    pub fn new(original: Trial, options: &'a Options) -> Self {
+impl Trials {
+    pub fn new(original: Trial, options: Options) -> Self {
         let progress = if options.progress {
             Progress::open_ended("universes", Some(options.time_limit))
         } else {
@@ -80,11 +80,8 @@ impl<'a> Trials<'a> {
     /// Plays one batch, and returns the candidates that fail in the same way.
     fn alike(&mut self, start: usize, count: usize, play: Play<'_>, growth: Growth) -> Vec<(usize, Trial)> {
         let batch = start..count.min(start + self.jobs());
-        let mut trials: Vec<(usize, Trial)> = std::thread::scope(|scope| {
-            let spawn = |index| stacks::spawn_worker(scope, move || Some((index, play(index)?)));
-            let threads: Vec<_> = batch.map(spawn).collect();
-            threads.into_iter().filter_map(|thread| thread.join().expect("panics are caught within")).collect()
-        });
+        let runs = stacks::in_parallel(batch, &|index| Some((index, play(index)?)));
+        let mut trials: Vec<(usize, Trial)> = runs.into_iter().flatten().collect();
         self.played += trials.len() as u64;
         self.cpu_us += trials.iter().map(|(_, trial)| trial.report.cpu_us).sum::<u64>();
         self.progress.advance(trials.len() as u64);

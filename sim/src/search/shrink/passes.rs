@@ -13,6 +13,9 @@ use super::{SEEDS, Shrinker};
 
 /// Repeats all passes as long as they make progress.
 pub(crate) fn run(shrinker: &mut Shrinker<'_>) {
+    if shrinker.collects_neighbours() {
+        return shrinker.repeat(&[options, nodes, items, statements, durations]);
+    }
     if solo(shrinker) {
         shrinker.repeat(&[items, statements]);
     }

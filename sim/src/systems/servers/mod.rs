@@ -106,6 +106,10 @@ impl System for Servers {
         Size(counts.map(|(key, count)| Dimension::new(key, count)).to_vec())
     }
 
+    fn has_function(path: &str) -> bool {
+        super::is_of_orrery(path)
+    }
+
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
         for seeds in [0, OTHER_SEEDS] {
             shrinker.try_other_seeds(seeds);

@@ -136,6 +136,10 @@ impl System for Sessions {
         size
     }
 
+    fn has_function(path: &str) -> bool {
+        super::is_of_orrery(path)
+    }
+
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
         shrink_plan(shrinker, |shrinker| {
             Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
@@ -158,7 +162,7 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let (count, split_ppm) = (8 + below(random, 8) as usize, below(random, 800_000) as u32);
     let split_ppm = if overrides.faults == Some(FaultsMode::None) { 0 } else { split_ppm };
     let lots: Vec<Topic> = Topic::WEIGHTS.iter().flat_map(|&(topic, weight)| (0..weight).map(move |_| topic)).collect();
-let dialogue = |_| Dialogue {
+    let dialogue = |_| Dialogue {
         topic: lots[below(random, lots.len() as u64) as usize],
         seed: random.draw() as u32,
         steps: 1 + below(random, DRAWN_STEPS) as u8,

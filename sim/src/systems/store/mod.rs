@@ -157,6 +157,10 @@ impl System for Store {
         size
     }
 
+    fn has_function(path: &str) -> bool {
+        super::is_of_orrery(path)
+    }
+
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
         shrink_plan(shrinker, |shrinker| {
             Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);

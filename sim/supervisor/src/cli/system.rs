@@ -171,6 +171,10 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
     /// A command has no operations or faults to leave out.
     fn shrink(_: &mut Shrinker<'_, Self>) {}
 
+    fn has_function(_: &str) -> bool {
+        false
+    }
+
     fn has_probe(_: &Probe) -> bool {
         false
     }

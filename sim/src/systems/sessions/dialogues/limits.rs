@@ -42,7 +42,9 @@ const LIMITS: [Limit; 8] = [
     },
     Limit {
         setting: None,
-        query: |keys| format!("SELECT DISTINCT 1 FROM (SELECT 1 AS a) t GROUP BY CUBE ({})", list(keys, |n| format!("a + {n}"))),
+        query: |keys| {
+            format!("SELECT DISTINCT 1 FROM (SELECT 1 AS a) t GROUP BY CUBE ({})", list(keys, |n| format!("a + {n}")))
+        },
         within: 3,
         beyond: 13,
         state: "54001",

@@ -45,38 +45,38 @@ pub enum Topic {
     Values,
     Algebra,
     Races,
-Limits,
+    Limits,
 }
 
 impl Topic {
     /// How often a seed draws each topic. The topics with the most states and the most code behind them get the most time.
-pub(super) const WEIGHTS: &[(Self, u64)] = &[
-(Self::Algebra, 10),
-(Self::Copy, 2),
-(Self::Cursors, 4),
-(Self::Limits, 1),
-(Self::Locks, 2),
-(Self::Logins, 1),
-(Self::Monitoring, 1),
-(Self::Notifications, 2),
-(Self::Policies, 3),
-(Self::Prepared, 2),
-(Self::Privileges, 2),
-(Self::Queries, 2),
-(Self::Races, 10),
-(Self::Schemas, 4),
-(Self::Startup, 1),
-(Self::Transactions, 4),
-(Self::Values, 1),
-];
+    pub(super) const WEIGHTS: &[(Self, u64)] = &[
+        (Self::Algebra, 10),
+        (Self::Copy, 2),
+        (Self::Cursors, 4),
+        (Self::Limits, 1),
+        (Self::Locks, 2),
+        (Self::Logins, 1),
+        (Self::Monitoring, 1),
+        (Self::Notifications, 2),
+        (Self::Policies, 3),
+        (Self::Prepared, 2),
+        (Self::Privileges, 2),
+        (Self::Queries, 2),
+        (Self::Races, 10),
+        (Self::Schemas, 4),
+        (Self::Startup, 1),
+        (Self::Transactions, 4),
+        (Self::Values, 1),
+    ];
 
-/// Also names the anomaly of a wrong answer.
+    /// Also names the anomaly of a wrong answer.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Copy => "copy",
             Self::Cursors => "cursors",
             Self::Limits => "limits",
-Self::Locks => "locks",
+            Self::Locks => "locks",
             Self::Logins => "logins",
             Self::Monitoring => "monitoring",
             Self::Notifications => "notifications",
@@ -99,7 +99,7 @@ Self::Locks => "locks",
             Self::Copy => copy::hold,
             Self::Cursors => cursors::hold,
             Self::Limits => limits::hold,
-Self::Locks => locks::hold,
+            Self::Locks => locks::hold,
             Self::Logins => logins::hold,
             Self::Monitoring => monitoring::hold,
             Self::Notifications => notifications::hold,

@@ -1,0 +1,242 @@
+//! The command `verify`: plays a trace and its [neighbours](crate::neighbours), to tell whether its bug is still there.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::ensure;
+use clap::Args;
+use commands::{Progress, files};
+use serde::Serialize;
+
+use super::arguments::Jobs;
+use super::{print, print_json, refuse_same};
+use crate::host::{WallClock, stacks};
+use crate::neighbours::{FailureCount, NeighbourCounts, Neighbours};
+use crate::odds::is_failure;
+use crate::report::{Report, row};
+use crate::saved::Saved;
+use crate::trace::{self, Trace};
+use crate::verdict::Verdict;
+use crate::{Purpose, System, isolation, program};
+
+/// With this exit code, `git bisect run` skips a revision. It takes all lower ones but 0 for "bad".
+const CANNOT_TELL: u8 = 125;
+
+/// If the earlier rates predict this many failures, the chance to see none is below 5 %.
+const CONVINCING_FAILURES: f64 = 3.0;
+
+#[derive(Args)]
+#[command(
+    after_help = "Exit codes, as `git bisect run` expects them: 0 no run fails, 1 a run fails, 125 this build cannot tell."
+)]
+pub(super) struct Verify {
+    /// The trace. A shrunk one is much faster
+    pub path: PathBuf,
+    /// How many neighbours to play
+    #[arg(long, value_name = "COUNT", default_value_t = 400)]
+    neighbours: u32,
+    /// Start no neighbour after this many seconds
+    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
+    time_limit: u64,
+    /// Stop at the first failure
+    #[arg(long, conflicts_with = "record")]
+    fail_fast: bool,
+    /// Count only failures of the kind that the trace has recorded
+    #[arg(long)]
+    same_kind: bool,
+    /// Store the counts in the trace, so that later revisions are compared with this one
+    #[arg(long)]
+    record: bool,
+    /// Save the first run that fails as a trace
+    #[arg(long, short, value_name = "PATH")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    jobs: Jobs,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Conclusion {
+    Pass,
+    Fail,
+    CannotTell,
+}
+
+/// The runs of one revision.
+#[derive(Serialize)]
+struct Runs {
+    revision: String,
+    /// The signature of the trace's own run.
+    trace: String,
+    neighbours: NeighbourCounts,
+}
+
+#[derive(Serialize)]
+struct Verification {
+    verdict: Conclusion,
+    now: Runs,
+    before: Runs,
+    /// How many neighbours have ended with each signature.
+    outcomes: BTreeMap<String, u64>,
+    /// Whether a pass may be chance.
+    too_few_runs: bool,
+}
+
+#[derive(Default)]
+struct Tally {
+    counts: NeighbourCounts,
+    outcomes: BTreeMap<String, u64>,
+    has_pass: bool,
+    /// With the index of its neighbour.
+    first_failure: Option<(usize, Report)>,
+}
+
+impl Verify {
+    /// An error says nothing about the bug: an old revision may not know a fault of the trace.
+    pub fn exit_code_of(error: &anyhow::Error) -> u8 {
+        eprintln!("error: {error:#}");
+        CANNOT_TELL
+    }
+
+    pub fn run<S: System>(&self, file: &Saved, trace: &Trace<S>) -> anyhow::Result<u8> {
+        if let Some(out) = &self.out {
+            refuse_same(&self.path, out)?;
+            files::check_writable(out)?;
+        }
+        if self.record {
+            files::check_writable(&self.path)?;
+        }
+        let play = |scenario: &S::Scenario| {
+            let once = || S::play(scenario, Purpose::Verdict).report.without_remarks();
+            if matches!(trace.outcome, Verdict::Determinism(_)) { isolation::twice(once) } else { once() }
+        };
+        let own = play(&trace.scenario);
+        let fails = self.counts_as_failure(&own.outcome, &trace.outcome);
+        ensure!(fails || !self.record, "the trace does not fail, so --record would erase its failure: leave it out");
+        let neighbours = Neighbours::<S>::of(&trace.scenario);
+        let tally = if fails && self.fail_fast {
+            Tally::default()
+        } else {
+            self.tally(&trace.outcome, &|index| (neighbours.is_reduced(index), play(&neighbours.get(index))))
+        };
+        let trace_of = |scenario, run: &Report| Trace::<S>::new(scenario, run.digest.clone(), run.outcome.clone());
+        let failure = if fails {
+            Some(trace_of(trace.scenario.clone(), &own))
+        } else {
+            tally.first_failure.map(|(index, run)| trace_of(neighbours.get(index), &run))
+        };
+        let verdict = match failure {
+            Some(failure) => {
+                self.out.iter().try_for_each(|out| failure.save(out))?;
+                if self.record {
+                    failure.save_with(tally.counts, &self.path)?;
+                }
+                Conclusion::Fail
+            }
+            None if tally.has_pass || (self.neighbours == 0 && own.outcome.is_pass()) => Conclusion::Pass,
+            None => Conclusion::CannotTell,
+        };
+        let now = Runs {
+            revision: program::this().revision.into(),
+            trace: own.outcome.signature(),
+            neighbours: tally.counts,
+        };
+        let before = Runs {
+            revision: trace.revision.clone(),
+            trace: trace.outcome.signature(),
+            neighbours: trace::neighbours(file),
+        };
+        let too_few_runs =
+            matches!(verdict, Conclusion::Pass) && expected_failures(&before, &now) < CONVINCING_FAILURES;
+        Verification { verdict, now, before, outcomes: tally.outcomes, too_few_runs }.print(self.json)
+    }
+
+    /// One bug can show in several ways, so other kinds of failures count too.
+    fn counts_as_failure(&self, outcome: &Verdict, recorded: &Verdict) -> bool {
+        let is_same = !outcome.is_pass() && outcome.signature() == recorded.signature();
+        is_same || (is_failure(outcome) && !self.same_kind)
+    }
+
+    /// `play` also tells whether the neighbour is a reduced one.
+    fn tally(&self, recorded: &Verdict, play: &(dyn Fn(usize) -> (bool, Report) + Sync)) -> Tally {
+        let (count, jobs) = (self.neighbours as usize, self.jobs.count());
+        let (clock, time_limit) = (WallClock::start(), Duration::from_secs(self.time_limit));
+        let progress = Progress::new(self.neighbours.into(), "neighbours", Some(time_limit));
+        let starts = (0..count).step_by(jobs).take_while(|_| clock.elapsed() < time_limit);
+        let runs = starts.flat_map(|start| stacks::in_parallel(start..count.min(start + jobs), play));
+        let mut tally = Tally::default();
+        for (index, (is_reduced, run)) in runs.enumerate() {
+            progress.advance(1);
+            *tally.outcomes.entry(run.outcome.signature()).or_default() += 1;
+            tally.has_pass |= run.outcome.is_pass();
+            // Without its last operation, any scenario is vacuous.
+            let fails = self.counts_as_failure(&run.outcome, recorded) && (is_failure(&run.outcome) || !is_reduced);
+            let count = if is_reduced { &mut tally.counts.reduced } else { &mut tally.counts.reseeded };
+            count.played += 1;
+            if fails {
+                count.failed += 1;
+                tally.first_failure.get_or_insert((index, run));
+                if self.fail_fast {
+                    break;
+                }
+            }
+        }
+        tally
+    }
+}
+
+/// How many of the neighbours that were played now would fail at the earlier rates.
+fn expected_failures(Runs { neighbours: before, .. }: &Runs, Runs { neighbours: now, .. }: &Runs) -> f64 {
+    let of = |before: FailureCount, now: FailureCount| {
+        now.played as f64 * before.failed as f64 / before.played.max(1) as f64
+    };
+    of(before.reseeded, now.reseeded) + of(before.reduced, now.reduced)
+}
+
+impl Verification {
+    /// Returns the exit code.
+    fn print(&self, json: bool) -> anyhow::Result<u8> {
+        let (code, line) = match self.verdict {
+            Conclusion::Pass => (0, "PASS: neither the trace nor a neighbour fails"),
+            Conclusion::Fail => (1, "FAIL: the trace or a neighbour fails; --out saves that run"),
+            Conclusion::CannotTell => (CANNOT_TELL, "CANNOT TELL: no neighbour has passed or failed"),
+        };
+        if json {
+            print_json(self)?;
+        } else {
+            print(&format!("{}{line}\n", self.table()))?;
+        }
+        Ok(code)
+    }
+
+    fn table(&self) -> String {
+        let count = |FailureCount { failed, played }| match played {
+            0 => "not played".to_owned(),
+            _ => format!("{failed} of {played} fail"),
+        };
+        let [before, now] = [("before", &self.before), ("now", &self.now)].map(|(when, runs)| {
+            let NeighbourCounts { reseeded, reduced } = runs.neighbours;
+            [format!("{when} ({})", runs.revision), runs.trace.clone(), count(reseeded), count(reduced)]
+        });
+        let width = before.iter().map(String::len).max().unwrap_or_default();
+        let mut text = String::new();
+        for ((label, before), now) in ["", "the trace", "other seeds", "a part left out"].iter().zip(before).zip(now) {
+            let _ = writeln!(text, "  {label:<17}{before:<width$}   {now}");
+        }
+        if !self.outcomes.is_empty() {
+            let outcomes: Vec<String> = self.outcomes.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+            row(&mut text, "  neighbours now   ", &outcomes.join(", "));
+        }
+        if self.too_few_runs {
+            let advice = "this pass may be chance, because too few neighbours are known to have failed before. Run \
+                `verify --record` at a revision with the bug, or raise --neighbours and --time-limit";
+            row(&mut text, "  too few runs     ", advice);
+        }
+        text
+    }
+}

@@ -1,0 +1,120 @@
+//! Names the code that is most likely to cause a failure.
+//!
+//! The failing scenario and its [neighbours](crate::neighbours) are played. Each run shows *signs*: the functions that it enters,
+//! the probes that it passes, the rules that it breaks, its faults, and the stack of its panic. A sign is suspect if the failing
+//! runs show it, and the passing ones do not. This is statistical fault localization (Liblit et al., "Scalable Statistical Bug
+//! Isolation", PLDI 2005). The ranking is evidence and no proof: a function that runs in every universe can be wrong too.
+
+#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "no_coverage.rs")]
+mod coverage;
+mod ranking;
+mod spectrum;
+mod symbols;
+
+use std::time::Duration;
+
+use commands::Progress;
+
+use self::coverage::Coverage;
+use self::ranking::Runs;
+use self::spectrum::Sign;
+use crate::host::{WallClock, interrupt};
+use crate::neighbours::Neighbours;
+use crate::odds::is_failure;
+use crate::report::{Report, row};
+use crate::verdict::Verdict;
+use crate::{Purpose, System, isolation};
+
+/// The most neighbours that are played.
+const NEIGHBOURS: usize = 64;
+
+/// No neighbour starts after this long. A shrunk trace needs far less, so its ranking does not depend on the machine.
+const TIME_LIMIT: Duration = Duration::from_secs(10);
+
+/// The crates that run a test, and are not under test.
+const HARNESS: [&str; 18] = [
+    "alloc",
+    "checkers",
+    "commands",
+    "compiler_builtins",
+    "core",
+    "corosensei",
+    "hashbrown",
+    "indicatif",
+    "libc",
+    "postcard",
+    "rand_chacha",
+    "rand_core",
+    "serde_json",
+    "sim_core",
+    "sim_hardware",
+    "sim_kit",
+    "std",
+    "xxhash_rust",
+];
+
+/// Ranks the suspects of a scenario with this outcome, and returns a paragraph. It is empty if no code is to blame, as for a
+/// broken rule of the user.
+pub fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> String {
+    if !is_failure(outcome) || matches!(outcome, Verdict::Rule(_) | Verdict::Determinism(_)) {
+        return String::new();
+    }
+    let neighbours = Neighbours::<S>::of(scenario);
+    let nth = |run: usize| run.checked_sub(1).map_or_else(|| scenario.clone(), |index| neighbours.get(index));
+    let lines = rank(
+        &|run| S::play(&nth(run), Purpose::Verdict).report.without_remarks(),
+        &|run| S::broken_rules(&nth(run)),
+        &|path| can_be_tested(path) && S::has_function(path),
+    );
+    let mut text = String::new();
+    for (index, line) in lines.iter().enumerate() {
+        row(&mut text, if index == 0 { "" } else { "  " }, line);
+    }
+    text
+}
+
+fn can_be_tested(path: &str) -> bool {
+    let Some((root, _)) = path.split_once("::") else { return false };
+    // The standard library also has paths that begin with a type, like `usize::get` and `T::into`.
+    let is_number = root.strip_prefix(['u', 'i', 'f']).is_some_and(|bits| bits == "size" || bits.parse::<u8>().is_ok());
+    let is_crate =
+        root.starts_with(char::is_lowercase) && !is_number && !["bool", "char", "str", "dyn"].contains(&root);
+    // The switch of planted bugs is among the probes.
+    is_crate && !HARNESS.contains(&root) && !path.starts_with("engine_base::probe::")
+}
+
+/// Run 0 is the failing scenario, and the others are its neighbours.
+fn rank(
+    play: &dyn Fn(usize) -> Report,
+    broken_rules: &dyn Fn(usize) -> Vec<String>,
+    is_tested: &dyn Fn(&str) -> bool,
+) -> Vec<String> {
+    let coverage = Coverage::of(is_tested);
+    let observe = |run, rules: Vec<String>| {
+        let ((report, calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
+        let mut signs: Vec<Sign> = rules.into_iter().map(Sign::Rule).collect();
+        signs.extend(backtrace.iter().flat_map(|backtrace| spectrum::of_panic(backtrace, is_tested)));
+        signs.extend(spectrum::of_report(&report));
+        signs.extend(spectrum::of_calls(calls, is_tested));
+        if std::env::var_os("SIM_SPECTRA").is_some() {
+            eprintln!("{}", serde_json::json!([report.outcome.signature(), signs]));
+        }
+        (report.outcome, signs)
+    };
+    let (clock, progress) = (WallClock::start(), Progress::new(NEIGHBOURS as u64, "neighbours", Some(TIME_LIMIT)));
+    let rules = broken_rules(0);
+    // The audit costs a further run, and only rules that the scenario itself breaks are suspects.
+    let needs_audit = !rules.is_empty();
+    let (_, signs) = observe(0, rules);
+    let (mut failing, mut passing) = (Runs::default(), Runs::default());
+    failing.add(signs.clone());
+    for run in (1..=NEIGHBOURS).take_while(|_| clock.elapsed() < TIME_LIMIT && !interrupt::has_come()) {
+        match observe(run, if needs_audit { broken_rules(run) } else { Vec::new() }) {
+            (Verdict::Pass, signs) => passing.add(signs),
+            (outcome, signs) if is_failure(&outcome) => failing.add(signs),
+            _ => {}
+        }
+        progress.advance(1);
+    }
+    ranking::lines(&signs, &failing, &passing)
+}
