@@ -213,7 +213,13 @@ impl<S: Storage> Database<S> {
     where
         S: Send + Sync,
     {
-        self.0.workers.get_or_init(|| Box::new(crate::workers::Threads));
+        self.allow_workers(Box::new(crate::workers::Threads));
+    }
+
+    /// Like [`Database::allow_threads`], with the workers of a simulator. Only the first call counts.
+    #[doc(hidden)]
+    pub fn allow_workers(&self, workers: shared::OwnedWorkers<S>) {
+        self.0.workers.get_or_init(|| workers);
     }
 
     /// The position of the last commit. AS OF SYSTEM TIME accepts it.

@@ -43,7 +43,7 @@ knob! {
 /// and no object, because it is `Send` whatever the disk is.
 pub(super) type CreateTemporary<S> = fn(&S, &AtomicU64) -> std::result::Result<Box<dyn SpillFile>, disk::Error>;
 
-type OwnedWorkers<S> = Box<dyn Workers<Latch<Store<S>>> + Send + Sync + RefUnwindSafe + UnwindSafe>;
+pub(super) type OwnedWorkers<S> = Box<dyn Workers<Latch<Store<S>>> + Send + Sync + RefUnwindSafe + UnwindSafe>;
 
 pub(super) struct Shared<S: Storage> {
     /// Readers write to the latch, so it must not share a cache line with the other fields.

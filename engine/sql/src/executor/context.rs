@@ -217,9 +217,10 @@ impl<'a> Context<'a> {
     }
 
     /// Reserves memory until the end of the statement. Returns false, and reserves nothing, if that exceeds the limit.
-    pub(super) fn take_shared(&self, bytes: usize) -> bool {
+    /// What the statement can do without gets no more room than an operator that can spill.
+    pub(super) fn take_shared(&self, bytes: usize, is_needed: bool) -> bool {
         let total = self.memory.get() + bytes;
-        let within = total <= self.settings.memory;
+        let within = total <= self.settings.memory && (is_needed || total <= SPILL_AFTER.get());
         if within {
             self.memory.set(total);
         }

@@ -146,7 +146,7 @@ impl Env<'_> {
         let is_current = memo.generation == self.ctx.generation(&memo.ctes);
         if is_current && worthwhile && memo.keys.find(image, key).is_none() {
             let size = KeyTable::size_of(key) + size_of::<Answer>() + answer.size();
-            if !self.ctx.take_shared(size) {
+            if !self.ctx.take_shared(size, columns.is_empty()) {
                 // An uncorrelated subquery that is not cached would run again for every row.
                 if columns.is_empty() {
                     return Err(self.ctx.out_of_memory());

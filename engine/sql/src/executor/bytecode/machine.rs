@@ -10,7 +10,7 @@ use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
 use crate::executor::evaluate::{Env, Tuple, is};
 use crate::executor::like::like_values;
-use crate::executor::row::MAX_TEXTS;
+use crate::executor::row::BATCH_TEXTS;
 use crate::functions::operators::{binary, comparison, is_comparison, unary};
 use crate::types::Value;
 
@@ -135,11 +135,12 @@ impl<'r, 'e> Machine<'r, 'e> {
         let rows = self.rows();
         let operands = self.stack.split_off(self.stack.len() - count);
         let operands = operands.into_iter().map(|operand| operand.into_plain(rows)).collect::<Result<Vec<_>>>()?;
+        let most_texts = BATCH_TEXTS.get();
         let (mut args, mut results, mut bytes) = (vec![&Value::Null; count], Vec::with_capacity(rows), 0);
         for position in 0..rows {
             args.iter_mut().zip(&operands).for_each(|(arg, operand)| *arg = operand.plain_value(position));
             bytes += results.push_mut(call(&args)?).heap_size();
-            if bytes > MAX_TEXTS {
+            if bytes > most_texts {
                 // The interpreter needs only one of them at a time.
                 return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the values are too long for a vector").into());
             }
