@@ -306,3 +306,29 @@ fn a_tail_torn_at_every_byte_is_cut() {
         assert_eq!(bytes_of(&disk).len() as u64, ends[whole], "the torn tail is gone");
     }
 }
+
+#[test]
+fn no_crash_brings_back_a_part_of_a_refused_record() {
+    for seed in 0..32 {
+        let disk = FaultyDisk::default();
+        let mut store = open(&disk, LAZY).unwrap();
+        let before = disk.bytes(DATA);
+        disk.limit_space(100);
+        assert!(store.apply(batch(0, &[(1, Some(200))])).unwrap_err().is_full());
+        drop(store);
+        disk.lose_power(&mut Random(seed));
+        assert_eq!(disk.bytes(DATA), before);
+    }
+}
+
+#[test]
+fn a_sync_fails_if_another_one_has_taken_the_report_of_an_error() {
+    let disk = FaultyDisk::default();
+    let mut store = open(&disk, LAZY).unwrap();
+    store.apply(batch(1, &[(1, Some(10))])).unwrap();
+    disk.fail(Some(("sync", disk::ErrorKind::Io)));
+    let error = store.flush().unwrap_err();
+    disk.fail(None);
+    // This is what is left to do for a thread that found the store healthy just before the error.
+    assert_eq!(store.current.data.sync_file(), Err(error));
+}
