@@ -2,7 +2,7 @@
 //!
 //! Each thread is a coroutine with a stack of its own. It stops at each [latch](engine_base::latch) that it takes, waits for
 //! or releases, and its task then sleeps for a drawn time. So the seed decides how the threads interleave, at the only places
-//! where they can affect each other. A latch must have been created by such a thread.
+//! where they can affect each other. A latch must have been created by such a thread, or within [`scheduled`].
 
 use std::cell::Cell;
 use std::ptr::NonNull;
@@ -42,6 +42,13 @@ pub async fn run<T: 'static>(
             CoroutineResult::Yield(()) => tasks::sleep_ns(pause_ns()).await,
         }
     }
+}
+
+/// Runs work outside of any thread, so that threads can share the latches which it creates.
+pub fn scheduled<T>(work: impl FnOnce() -> T) -> T {
+    let mut result = None;
+    schedule::run(switch, || result = Some(work()));
+    result.expect("the work has run")
 }
 
 /// Lets other tasks run. Outside of a thread, it does nothing.

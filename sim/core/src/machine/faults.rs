@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::branch::Branch;
-use crate::hardware::disk::{DeviceOptions, DiskOptions};
+use crate::hardware::disk::{AimedFault, DeviceOptions, DiskOptions};
 use crate::hardware::draw::{Draw, MILLION, below, chance};
 use crate::hardware::faults::FaultName;
 use crate::odds::Fork;
@@ -46,6 +46,15 @@ pub enum Fault {
     /// Like a fork, but at a probe, and perhaps with a power loss there.
     #[doc(hidden)]
     Branch(Branch),
+    /// Its operations count from the start of the process, so it can hit the recovery.
+    Aimed(AimedFault),
+    /// The process sets its files aside and starts empty, if the system can do that.
+    SetAside,
+}
+
+impl Fault {
+    /// As the `file` of [`Fault::Damage`]: the last file within a directory.
+    pub const LAST_FILE: u32 = u32::MAX;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,15 +64,32 @@ pub enum Damage {
     Rot,
     LostSector,
     MisdirectedWrite,
+    FlippedBit,
+    /// A bit flips at both ends of 512 bytes, where formats keep their headers and checksums.
+    RottenEdges,
+    /// The last synced write of a file has gone nowhere.
+    LostWrite,
+    Truncation,
+    MissingFile,
 }
 
 impl Damage {
+    /// Whether an interrupted copy of a directory does this. It spares the files in the root.
+    pub fn is_bad_copy(self) -> bool {
+        matches!(self, Self::Truncation | Self::MissingFile)
+    }
+
     /// Its name among the counts of faults.
     pub fn name(self) -> &'static str {
         match self {
             Self::Rot => "rot",
             Self::LostSector => "lost sector",
             Self::MisdirectedWrite => "misdirected write",
+            Self::FlippedBit => "flipped bit",
+            Self::RottenEdges => "rot at the edges of a sector",
+            Self::LostWrite => "synced write lost",
+            Self::Truncation => "truncated file",
+            Self::MissingFile => "missing file",
         }
     }
 }
@@ -77,6 +103,8 @@ impl fmt::Display for Fault {
             Self::Fork(fork) => write!(f, "other random choices after event {}", fork.event),
             Self::Branch(branch) => write!(f, "{branch}"),
             Self::Reconfigured { configuration } => write!(f, "starts with configuration {configuration}"),
+            Self::Aimed(fault) => write!(f, "{fault}"),
+            Self::SetAside => f.write_str("sets its files aside"),
             Self::Kill => f.write_str("ends by a kill"),
             Self::PowerLoss => f.write_str("ends by a power loss"),
             Self::Damage { how, .. } => write!(f, "{} afterwards", how.name()),

@@ -13,7 +13,7 @@ use std::rc::Rc;
 
 use crate::branch::{Branch, PendingBranch};
 use crate::digest::Digest;
-use crate::hardware::disk::{Counters, SimDisk};
+use crate::hardware::disk::{Counters, SECTOR, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _};
 use crate::hardware::streams::stream;
 use crate::host::thread_cpu_us;
@@ -47,15 +47,11 @@ pub fn play<Options: Clone + Sync + 'static, Operation: Clone + Sync + 'static>(
 ) -> Played<()> {
     isolation::on_new_thread(subject.stack_bytes, || {
         let start_us = thread_cpu_us();
-        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, plan.lives.len(), plan.branch(), purpose));
-        let mut faults = plan.lives.iter().flat_map(|life| &life.faults);
-        // Remembering the last write costs a copy of each, so it is only done for disks that need it.
-        machine
-            .disk
-            .remember_writes(faults.any(|fault| matches!(fault, Fault::Damage { how: Damage::MisdirectedWrite, .. })));
+        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, plan.branch(), purpose));
+        machine.begin_plan(plan);
         let (shared, own) = (Rc::clone(&machine), plan.clone());
         let result = isolation::catch(|| tasks::run(plan.seed, async move { run(shared, own).await }));
-        let mut played = machine.sum_up(result, plan.operations().count() as u64);
+        let mut played = machine.sum_up(result);
         played.report.cpu_us = thread_cpu_us() - start_us;
         played
     })
@@ -65,8 +61,10 @@ pub fn play<Options: Clone + Sync + 'static, Operation: Clone + Sync + 'static>(
 pub struct Machine {
     subject: Subject,
     seed: u64,
-    evictions_ppm: u32,
+    evictions_ppm: Cell<u32>,
     disk: SimDisk,
+    /// What has happened on the disks of earlier plans.
+    earlier_disks: Cell<Counters>,
     lives: Cell<u32>,
     /// How many faults had hit a process when the present one started.
     hits_before: Cell<u64>,
@@ -75,7 +73,8 @@ pub struct Machine {
     fork: Cell<Option<Fork>>,
     /// After a fork, these decide which later faults happen.
     dice: RefCell<Option<Dice>>,
-    planned_lives: usize,
+    planned_lives: Cell<usize>,
+    planned_operations: Cell<u64>,
     pending_branch: PendingBranch,
     /// The source of the new random choices, once the run has branched.
     branch_dice: RefCell<Option<Dice>>,
@@ -88,34 +87,68 @@ pub struct Machine {
 }
 
 impl Machine {
-    fn new(
-        subject: Subject,
-        seed: u64,
-        drive: Drive,
-        planned_lives: usize,
-        branch: Option<Branch>,
-        purpose: Purpose,
-    ) -> Self {
+    fn new(subject: Subject, seed: u64, drive: Drive, branch: Option<Branch>, purpose: Purpose) -> Self {
         let disk = SimDisk::on_device(drive.disk, drive.device, stream(seed, "disk", 0));
-        disk.set_old_blocks(drive.old_blocks_ppm);
         Self {
             subject,
             seed,
-            evictions_ppm: drive.evictions_ppm,
+            evictions_ppm: Cell::new(0),
             disk,
+            earlier_disks: Cell::default(),
             lives: Cell::new(0),
             hits_before: Cell::new(0),
             is_short_of_space: Cell::new(false),
             damage: Cell::new(None),
             fork: Cell::new(None),
             dice: RefCell::new(None),
-            planned_lives,
+            planned_lives: Cell::new(0),
+            planned_operations: Cell::new(0),
             pending_branch: PendingBranch::new(branch, seed),
             branch_dice: RefCell::new(None),
             digest: RefCell::default(),
             counts: RefCell::default(),
             comparisons: RefCell::new(vec![0; subject.checkers.len()]),
             story: (purpose == Purpose::Story).then(RefCell::default),
+        }
+    }
+
+    /// Puts in an empty disk for a further plan, which then runs as it would alone. [`play`] does this for the first one.
+    pub fn begin_plan<Options: Clone, Operation: Clone>(&self, plan: &Plan<Options, Operation>) {
+        let mut counters = self.disk.counters();
+        counters.merge(&self.earlier_disks.get());
+        self.earlier_disks.set(counters);
+        self.disk.reset(plan.drive.disk, plan.drive.device, stream(plan.seed, "disk", 0));
+        if self.lives.take() > 0 {
+            self.disk.tell_time_us(tasks::now_ns() / 1_000);
+        }
+        for dice in [&self.dice, &self.branch_dice] {
+            if let Some(dice) = dice.borrow_mut().as_mut() {
+                self.disk.reseed(dice.draw());
+            }
+        }
+        self.disk.set_old_blocks(plan.drive.old_blocks_ppm);
+        // Remembering the last write costs a copy of each, so it is only done for disks that need it.
+        let undoes_write =
+            |fault: &Fault| matches!(fault, Fault::Damage { how: Damage::MisdirectedWrite | Damage::LostWrite, .. });
+        self.disk.remember_writes(plan.lives.iter().flat_map(|life| &life.faults).any(undoes_write));
+        self.evictions_ppm.set(plan.drive.evictions_ppm);
+        self.damage.set(None);
+        self.planned_lives.set(plan.lives.len());
+        self.planned_operations.set(self.planned_operations.get() + plan.operations().count() as u64);
+    }
+
+    /// The present process's handle of the disk.
+    pub fn disk(&self) -> SimDisk {
+        self.disk.clone()
+    }
+
+    /// Leaves only so many bytes free. `None` removes the limit.
+    pub fn limit_space(&self, free: Option<u64>) {
+        self.disk.set_capacity(free.map(|free| self.disk.used().saturating_add(free)));
+        self.is_short_of_space.set(free.is_some());
+        if let Some(free) = free {
+            self.count_fault("disk full");
+            self.record(format!("only {free} bytes are free"));
         }
     }
 
@@ -129,20 +162,16 @@ impl Machine {
         let is_unreliable = faults.contains(&Fault::Unreliable);
         self.disk.call_off_crash();
         self.disk.set_faults_enabled(is_unreliable);
-        self.disk.set_evictions(if is_unreliable { self.evictions_ppm } else { 0 });
-        self.disk.set_capacity(None);
-        self.is_short_of_space.set(false);
+        self.disk.set_evictions(if is_unreliable { self.evictions_ppm.get() } else { 0 });
+        self.limit_space(None);
         for fault in faults {
             match *fault {
                 Fault::Fork(fork) => self.fork.set(Some(fork)),
                 Fault::PowerAfter { operations } => self.disk.crash_after(operations),
-                Fault::Full { free } => {
-                    self.disk.set_capacity(Some(self.disk.used().saturating_add(free)));
-                    self.is_short_of_space.set(true);
-                    self.count_fault("disk full");
-                    self.record(format!("only {free} bytes are free"));
-                }
+                Fault::Full { free } => self.limit_space(Some(free)),
+                Fault::Aimed(fault) => self.disk.aim(fault),
                 Fault::Unreliable
+                | Fault::SetAside
                 | Fault::Kill
                 | Fault::PowerLoss
                 | Fault::Damage { .. }
@@ -170,7 +199,7 @@ impl Machine {
         self.record(format!("life {} ends", self.lives.get()));
         for fault in faults {
             if let Fault::Damage { how, file, permille } = *fault {
-                self.destroy(how, file as usize, permille);
+                self.destroy(how, file, permille);
             }
         }
     }
@@ -186,7 +215,7 @@ impl Machine {
         tasks::reseed(dice.draw());
         self.disk.reseed(dice.draw());
         // The first life gives the run something to lose, and a life after the planned ones audits the disk.
-        if crash.is_some() && (2..=self.planned_lives).contains(&(self.lives.get() as usize)) {
+        if crash.is_some() && (2..=self.planned_lives.get()).contains(&(self.lives.get() as usize)) {
             self.disk.crash_after(scaled(&mut dice, BRANCH_OPERATIONS) as u32);
         }
         self.branch_dice.replace(Some(dice));
@@ -200,12 +229,27 @@ impl Machine {
         }
     }
 
-    fn destroy(&self, how: Damage, file: usize, permille: u32) {
+    /// Does a [`Fault::Damage`] now. No process may run if it [is a bad copy](Damage::is_bad_copy).
+    pub fn destroy(&self, how: Damage, file: u32, permille: u32) {
         let mut files = self.disk.files();
         // An empty file has nothing to destroy.
-        files.retain(|(_, length)| *length > 0);
-        let Some((path, _)) = file.checked_rem(files.len()).map(|index| &files[index]) else { return };
+        files.retain(|(path, length)| *length > 0 && (path.contains('/') || !how.is_bad_copy()));
+        let index = match file {
+            Fault::LAST_FILE => files.iter().rposition(|(path, _)| path.contains('/')),
+            _ => (file as usize).checked_rem(files.len()),
+        };
+        let Some((path, length)) = index.map(|index| &files[index]) else { return };
+        let offset = (length - 1) * u64::from(permille) / 1_000;
         let damage = match how {
+            Damage::FlippedBit => self.disk.flip_bit(path, offset),
+            Damage::RottenEdges => {
+                let first = offset - offset % SECTOR as u64;
+                self.disk.flip_bit(path, first + SECTOR as u64 - 1);
+                self.disk.flip_bit(path, first)
+            }
+            Damage::LostWrite => self.disk.lose_last_write(path),
+            Damage::Truncation => self.disk.copy_in_part(path, Some(offset)),
+            Damage::MissingFile => self.disk.copy_in_part(path, None),
             Damage::Rot => self.disk.rot_at(path, permille),
             Damage::LostSector => self.disk.lose_sector_at(path, permille),
             Damage::MisdirectedWrite => self.disk.misdirect_last_write_at(path, permille),
@@ -309,11 +353,13 @@ impl Machine {
     }
 
     /// Sums up the run. The error of `result` is the message of a panic.
-    fn sum_up(&self, result: Result<Result<(), Verdict>, String>, operations: u64) -> Played<()> {
-        let (mut counts, disk, digest) = (self.counts.take(), self.disk.counters(), self.digest.borrow().clone());
+    fn sum_up(&self, result: Result<Result<(), Verdict>, String>) -> Played<()> {
+        let (mut counts, mut disk, digest) = (self.counts.take(), self.disk.counters(), self.digest.borrow().clone());
+        disk.merge(&self.earlier_disks.get());
         let fired = disk_faults(&disk).chain([("power loss", disk.power_losses)]).filter(|(_, count)| *count > 0);
         counts.faults.extend(fired.map(|(name, count)| (name.to_string(), count)));
-        counts.operations_not_run = operations.saturating_sub(counts.ok + counts.failed + counts.unknown);
+        counts.operations_not_run =
+            self.planned_operations.get().saturating_sub(counts.ok + counts.failed + counts.unknown);
         (counts.events, counts.virtual_us, counts.syncs) = (digest.events(), tasks::now_ns() / 1_000, disk.syncs);
         let checks = || self.subject.checkers.iter().copied().zip(self.comparisons.borrow().clone());
         let idle: Vec<&str> = checks().filter(|(_, count)| *count == 0).map(|(checker, _)| checker).collect();

@@ -411,6 +411,19 @@ impl Contents {
         Some((own.start * self.sector..end, first * self.sector))
     }
 
+    /// Undoes the last synced write, and returns its range of bytes. `None` if no write is remembered.
+    pub(super) fn lose_last_write(&mut self) -> Option<Range<usize>> {
+        let Landing { first, before, .. } = self.remembered.as_deref_mut()?.synced.take()?;
+        let range = first * self.sector..first * self.sector + before.len();
+        if range.end > self.durable_len() {
+            return None;
+        }
+        for (old, place) in before.chunks(self.sector).zip(first..) {
+            self.damage(place, |sector| sector[..old.len()].copy_from_slice(old));
+        }
+        Some(range)
+    }
+
     /// Replaces the page cache by what the device holds.
     fn read_back(&mut self, device: Image) {
         if device.lost.is_empty() {

@@ -92,6 +92,23 @@ impl SimDisk {
         self.strike(Blow::Misdirect, file, Some(permille))
     }
 
+    /// Like [`SimDisk::misdirect_last_write`], but the write has gone nowhere.
+    pub fn lose_last_write(&self, file: &str) -> Option<Damage> {
+        let range = self.state.borrow().names.get(file)?.borrow_mut().lose_last_write()?;
+        let text = "the last write was lost".to_owned();
+        Some(Damage { path: file.to_owned(), offset: range.start as u64, len: range.len() as u64, text })
+    }
+
+    /// Flips one bit of a byte. Returns `None` and does nothing if the byte is not durable.
+    pub fn flip_bit(&self, file: &str, offset: u64) -> Option<Damage> {
+        let state = self.state.borrow();
+        let contents = state.names.get(file).filter(|contents| offset < contents.borrow().durable_len() as u64)?;
+        let bit = state.draws.below(Topic::Bit, offset, 8);
+        let (place, within) = (offset as usize / state.sector(), offset as usize % state.sector());
+        contents.borrow_mut().damage(place, |bytes| bytes[within] ^= 1 << bit);
+        Some(Damage { path: file.to_owned(), offset, len: 1, text: "1 bit flipped".to_owned() })
+    }
+
     /// Sets whether files remember their last synced write. This costs a copy of each write.
     pub fn remember_writes(&self, remember: bool) {
         self.state.borrow_mut().remember_writes = remember;

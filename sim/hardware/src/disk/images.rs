@@ -1,8 +1,8 @@
 //! Disks that come back with an older image or empty, as after a restored backup or a replaced machine.
 
-use super::SimDisk;
 use super::directory::Directory;
 use super::journal::Image;
+use super::{Damage, SimDisk};
 use std::collections::BTreeMap;
 
 /// All durable data of a disk.
@@ -40,6 +40,25 @@ impl SimDisk {
     pub fn wipe(&self) {
         self.replace(SavedImage::default());
         self.state.borrow_mut().counters.wipes += 1;
+    }
+
+    /// Replaces the disk by a copy of its durable data that has only so many bytes of one file, or with `None` lacks it.
+    /// Returns `None` and does nothing if the file is not durable.
+    ///
+    /// # Panics
+    ///
+    /// If a process runs.
+    pub fn copy_in_part(&self, file: &str, kept: Option<u64>) -> Option<Damage> {
+        let mut copy = self.state.borrow().names.save();
+        let mut image = copy.entries.remove(file)??;
+        let offset = kept.unwrap_or(0);
+        let len = (image.bytes.len() as u64).saturating_sub(offset);
+        if kept.is_some() {
+            image.bytes.truncate(offset as usize);
+            copy.entries.insert(file.to_owned(), Some(image));
+        }
+        self.replace(copy);
+        Some(Damage { path: file.to_owned(), offset, len, text: "missing in a copy".to_owned() })
     }
 
     fn replace(&self, image: SavedImage) {

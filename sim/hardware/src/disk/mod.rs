@@ -23,6 +23,7 @@
 //!   once, even while the file is open or a power loss could restore it. So the disk can hold more than its capacity
 //!   for a while.
 //! - The disk comes back with an older image ([`SimDisk::restore_image`]) or empty ([`SimDisk::wipe`]).
+//! - One chosen operation fails, or ends the process ([`SimDisk::aim`]).
 //! - Operations stall. All operations take virtual time, but the disk only adds it up. The host asks for the sum with
 //!   [`SimDisk::take_busy_us`], and lets that time pass before it sends what the process wants to send.
 //!
@@ -31,10 +32,11 @@
 //! list of the faults that have happened ([`SimDisk::decisions`]), and each of them can be forced
 //! ([`SimDisk::decide`]).
 //!
-//! Not modelled: sparse files, and allocation that fails only at the sync; failed syncs of directories that drop their
+//! Not modelled: sparse files; failed syncs of directories that drop their
 //! changes; damage to names; sectors that are torn within; a device that acknowledges a sync and does nothing; files
 //! that locks leave behind; old blocks that a file has cut off itself; links, permissions, and the removal of directories.
 
+mod aimed;
 mod background;
 mod cached;
 mod contents;
@@ -50,6 +52,7 @@ mod options;
 mod state;
 mod tripwire;
 
+pub use aimed::{AimedFault, Effect};
 pub use cached::CachedFile;
 pub use counters::Counters;
 pub use damage::Damage;
@@ -90,6 +93,12 @@ impl SimDisk {
     pub fn on_device(options: DiskOptions, device: DeviceOptions, mut rng: ChaCha8Rng) -> Self {
         let state = State::new(options, device, rng.next_u64());
         Self { state: Rc::new(RefCell::new(state)), epoch: Cell::new(0) }
+    }
+
+    /// Makes this a new disk, as [`SimDisk::on_device`] creates it. No file of the old one may be open.
+    pub fn reset(&self, options: DiskOptions, device: DeviceOptions, mut rng: ChaCha8Rng) {
+        self.state.replace(State::new(options, device, rng.next_u64()));
+        self.epoch.set(0);
     }
 
     /// Lets this many more operations succeed, and takes the power away at the next one. That one and all later ones
@@ -250,6 +259,12 @@ impl SimDisk {
         self.state.borrow().busy_us
     }
 
+    /// Lets time pass within a step of the process, so that work in the background can end.
+    pub fn idle(&self, time_us: u64) {
+        let mut state = self.state.borrow_mut();
+        state.busy_us = state.busy_us.saturating_add(time_us);
+    }
+
     /// Tells the present time, so that work in the background goes on while the process is idle.
     pub fn tell_time_us(&self, now_us: u64) {
         let mut state = self.state.borrow_mut();
@@ -278,8 +293,11 @@ impl SimDisk {
     ) -> Result<T, Error> {
         let mut state = self.state.borrow_mut();
         state.trip(self.epoch.get(), kind, path);
-        let result = state.begin(self.epoch.get(), kind).and_then(|ordinal| act(&mut state, ordinal));
-        result.map_err(|kind| Error::new(operation, path, kind))
+        let result = state.begin(self.epoch.get(), kind).and_then(|ordinal| {
+            state.begin_effect(kind)?;
+            act(&mut state, ordinal)
+        });
+        state.end_effect(operation, result).map_err(|kind| Error::new(operation, path, kind))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The state that all handles of a disk share: whether a process runs, which faults are set, and how each operation
 //! begins.
 
+use super::aimed::{AimedFault, Effect};
 use super::contents::{Account, Contents};
 use super::counters::Counters;
 use super::decisions::{Decision, Decisions, Draws, KINDS, Kind, Topic};
@@ -35,6 +36,9 @@ pub(super) struct State {
     /// How many more operations succeed before the power goes. `None` if no crash is set.
     pub(super) crash_after: Option<u32>,
     pub(super) tripwires: Vec<Tripwire>,
+    pub(super) aimed: Option<AimedFault>,
+    /// What an aimed fault does to the present operation.
+    pub(super) effect: Option<Effect>,
     pub(super) stall_us: u64,
     /// The time that operations have taken and that the host has not asked for yet.
     pub(super) busy_us: u64,
@@ -63,6 +67,7 @@ pub(super) struct SideEffects {
     begun_in_flight: u64,
     faults: bool,
     crash_after: Option<u32>,
+    aimed: Option<AimedFault>,
     busy_us: u64,
     counters: Counters,
 }
@@ -72,12 +77,13 @@ impl State {
     pub(super) fn set_apart(&mut self) -> SideEffects {
         let &mut Self { begun, begun_in_flight, faults, crash_after, busy_us, counters, .. } = self;
         (self.faults, self.crash_after) = (false, None);
-        SideEffects { begun, begun_in_flight, faults, crash_after, busy_us, counters }
+        SideEffects { begun, begun_in_flight, faults, crash_after, aimed: self.aimed.take(), busy_us, counters }
     }
 
     /// Continues as if no operation had happened since [`State::set_apart`].
     pub(super) fn go_on(&mut self, before: &SideEffects) {
-        let &SideEffects { begun, begun_in_flight, faults, crash_after, busy_us, counters } = before;
+        let &SideEffects { begun, begun_in_flight, faults, crash_after, aimed, busy_us, counters } = before;
+        self.aimed = aimed;
         (self.begun, self.begun_in_flight, self.faults) = (begun, begun_in_flight, faults);
         (self.crash_after, self.busy_us, self.counters) = (crash_after, busy_us, counters);
     }
@@ -98,6 +104,8 @@ impl State {
             epoch: 0,
             crash_after: None,
             tripwires: Vec::new(),
+            aimed: None,
+            effect: None,
             stall_us: 0,
             busy_us: 0,
             since_us: 0,
@@ -170,7 +178,8 @@ impl State {
 
     /// Decides whether a fault happens: because it is forced, or by chance.
     pub(super) fn decide(&mut self, decision: Decision, ppm: u32) -> bool {
-        self.faults && self.decisions.decide(self.draws, decision, ppm)
+        self.effect.is_some_and(|effect| effect.forces(decision))
+            || (self.faults && self.decisions.decide(self.draws, decision, ppm))
     }
 
     pub(super) fn fail_read(&mut self, ordinal: u64) -> bool {
@@ -246,6 +255,7 @@ impl State {
     pub(super) fn stop(&mut self) {
         self.running = false;
         self.locks.clear();
+        self.aimed = None;
         self.crash_after = None;
     }
 
@@ -289,7 +299,7 @@ impl State {
     }
 
     /// The power goes before the operation that is about to begin.
-    fn crash_mid_step(&mut self) -> Result<u64, ErrorKind> {
+    pub(super) fn crash_mid_step(&mut self) -> Result<u64, ErrorKind> {
         self.counters.crashes_mid_step += 1;
         self.power_loss();
         Err(ErrorKind::PowerLoss)
