@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use engine::disk::DeferringDisk;
 use engine::node::Freshness;
 use engine::storage::{self, AnyStorage};
 use scenarios::knobs::{self, Knobs};
@@ -177,8 +178,22 @@ impl Engine {
 
     /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
     pub(super) fn open(&self, disk: &SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
+        self.open_as(disk, Freshness::Kept, false)
+    }
+
+    /// Like [`Engine::open`]. With `defers_writes`, changes wait in memory while the disk is full.
+    pub(super) fn open_as(
+        &self,
+        disk: &SimDisk,
+        freshness: Freshness,
+        defers_writes: bool,
+    ) -> Result<AnyStorage<NodeDisk>, storage::Error> {
         let layout = self.layout.of_process(process_on(disk));
-        self.storage.open_with(self.unlock(disk)?, "data", Freshness::Kept, layout)
+        let disk = match self.unlock(disk)? {
+            NodeDisk::Direct(files) if defers_writes => NodeDisk::Deferring(DeferringDisk::new(files)),
+            disk => disk,
+        };
+        self.storage.open_with(disk, "data", freshness, layout)
     }
 
     /// The disk as a process that starts now sees it.

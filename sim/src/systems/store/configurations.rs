@@ -32,16 +32,24 @@ impl Configurations {
         plan: &mut Plan<Options, Operation>,
         has_knob: fn(&str) -> bool,
     ) -> Self {
+        let drive = plan.drive;
+        let mut seeds = source.stream("configurations", 0);
+        let engines = std::iter::repeat_with(|| Engine::draw(&Source::of_seed(seeds.draw()), &drive, has_knob));
+        Self::of(plan, engines)
+    }
+
+    /// Like [`Configurations::draw`], with the first of these engines that fit.
+    pub(super) fn of<Options: AsMut<Engine>, Operation>(
+        plan: &mut Plan<Options, Operation>,
+        engines: impl Iterator<Item = Engine>,
+    ) -> Self {
         for (lives, configuration) in plan.lives.chunks_mut(2).skip(1).zip((0..DRAWN as u8).cycle()) {
             for life in lives {
                 life.faults.push(Fault::Reconfigured { configuration });
             }
         }
         let count = (plan.lives.len().saturating_sub(1) / 2).min(DRAWN);
-        let drive = plan.drive;
         let first: &Engine = plan.options.as_mut();
-        let mut seeds = source.stream("configurations", 0);
-        let engines = std::iter::repeat_with(|| Engine::draw(&Source::of_seed(seeds.draw()), &drive, has_knob));
         Self(engines.filter_map(|engine| fitted(engine, first)).take(count).collect())
     }
 

@@ -2,10 +2,18 @@
 //!
 //! In a cluster, a node would build a broken store again from its peers, which hides how the store has failed. Here each
 //! start must find all flushed batches, and of the others a prefix.
+//!
+//! A universe is a series of *episodes*: scenarios that are played one after the other, each on a new disk.
 
 pub(super) mod configurations;
+mod draw;
+mod errors;
+mod faults;
+mod keys;
 mod model;
 mod operation;
+mod process;
+mod readers;
 mod reads;
 mod run;
 pub(super) mod swarm;
@@ -13,25 +21,26 @@ mod workload;
 
 use std::num::NonZeroU16;
 
-use engine::disk::Disk;
 use engine::probe::Probe;
 use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
-use scenarios::StorageOptions;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
-use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
+use sim_core::machine::{self, Class, Fault, Invalid, Plan, Subject};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use self::configurations::Configurations;
+use self::keys::KeySet;
+use self::run::Target;
 use super::alone::{self, Engine, Overrides, shrink_plan};
 use super::source::Source;
-use crate::hardware::disk::SimDisk;
-use crate::hardware::draw::{below, chance};
+use crate::hardware::draw::below;
 use crate::host::stacks;
+use sim_hardware::disk::{Effect, SimDisk};
 
+pub(super) use draw::draw;
 pub use operation::{Operation, Value, Write};
 pub use run::{FLUSHES_LOST, LAST_FLUSH_LOST, REFUSED};
 
@@ -61,13 +70,19 @@ pub struct Options {
     /// Whether the disk is restored a few lives after damage.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     undoes_damage: bool,
+    /// Drawn keys in place of the numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key_set: Option<KeySet>,
+    /// Whether writes wait in memory while the disk is full, as in a server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    defers_writes: bool,
+    /// The later episodes. Their seeds are relative to that of the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    episodes: Vec<Scenario>,
 }
 
 /// The most that a key is padded, in bytes.
 const LONGEST_PADDING: u64 = 2_000;
-
-/// With this padding, the second byte of a key's number is the first of its version.
-const VERSION_PADDING: u16 = storage::VERSION_BYTES as u16 - 1;
 
 impl Store {
     /// Draws a short scenario with one configuration, and faults of these classes. Without `operations`, the seed decides
@@ -77,7 +92,7 @@ impl Store {
         let random = &mut source.stream("store", 0);
         let count = 20 + below(random, 140) as usize;
         let keys = 8 << below(random, 9);
-        draw_plan(&source, classes, &workload::draw(random, operations.unwrap_or(count), keys))
+        draw::short_plan(&source, classes, &workload::draw(random, operations.unwrap_or(count), keys))
     }
 
     /// Plays a scenario on any store, instead of the one that the scenario names.
@@ -87,18 +102,19 @@ impl Store {
         open: fn(&Options, SimDisk) -> Result<S, storage::Error>,
     ) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            run::run(&machine, &scenario, &open, |_| Ok(())).await
+            let open = |options: &Options, disk, _| open(options, disk);
+            run::run(&machine, scenario, Target { open: &open, as_built_in: None }).await
         })
     }
 
     /// Plays a scenario on the engine of a plugin, instead of the one that the scenario names. The disk may be encrypted.
     pub fn play_plugin(scenario: &Scenario, purpose: Purpose, engine: PluginEngine) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            let open = |options: &Options, disk| {
+            let open = |options: &Options, disk, _| {
                 let disk = options.engine.unlock(&disk)?;
                 PluginStorage::open(disk, "data", engine).map(AnyStorage::Plugin)
             };
-            run::run(&machine, &scenario, &open, |_| Ok(())).await
+            run::run(&machine, scenario, Target { open: &open, as_built_in: None }).await
         })
     }
 }
@@ -120,6 +136,16 @@ impl System for Store {
         scenario.validate()?;
         scenario.options.engine.validate()?;
         scenario.options.configurations.validate()?;
+        for (index, episode) in scenario.options.episodes.iter().enumerate() {
+            Invalid::unless_within("options.episodes", episode.options.episodes.len() as u64, 0, 0)
+                .and_then(|()| Self::validate(episode))
+                .map_err(|Invalid { field, reason }| Invalid {
+                    field: format!("options.episodes[{index}].{field}"),
+                    reason,
+                })?;
+        }
+        let prefix = scenario.options.key_set.map_or(0, |set| set.prefix);
+        Invalid::unless_within("options.key_set.prefix", prefix.into(), 0, LONGEST_PADDING)?;
         Invalid::unless_within("options.key_padding", scenario.options.key_padding.into(), 0, LONGEST_PADDING)
     }
 
@@ -137,23 +163,36 @@ impl System for Store {
 
     fn describe(scenario: &Scenario) -> Description {
         let mut rows = scenario.options.engine.rows().to_vec();
-        rows.push(("keys".into(), format!("of up to {} bytes", 2 + scenario.options.key_padding)));
+        rows.push(("keys".into(), format!("padded by up to {} bytes", scenario.options.key_padding)));
         rows.extend(scenario.options.group_keys.map(|keys| ("hashed".into(), format!("in groups of {keys} keys"))));
-        rows.extend(scenario.options.versioned.then(|| ("versions".into(), "keys have one length".into())));
+        rows.extend(scenario.options.versioned.then(|| ("versions".into(), "neighbouring keys are versions".into())));
+        rows.extend(scenario.options.defers_writes.then(|| ("full disk".into(), "writes wait in memory".into())));
         rows.extend(scenario.rows());
         rows.extend(scenario.options.configurations.rows());
+        for (number, episode) in (2..).zip(&scenario.options.episodes) {
+            let [(_, storage), _] = episode.options.engine.rows();
+            rows.push((format!("episode {number}"), format!("{} lives; {storage}", episode.lives.len())));
+        }
         Description { name: Self::NAME, rows }
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            run::run(&machine, &scenario, &|options, disk| options.engine.open(&disk), check_structure).await
+            let open =
+                |options: &Options, disk, freshness| options.engine.open_as(&disk, freshness, options.defers_writes);
+            run::run(&machine, scenario, Target { open: &open, as_built_in: Some(|store| store) }).await
         })
     }
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
-        let mut size = scenario.size();
-        size.0.extend([Dimension::new("writes", writes(scenario).len() as u64), scenario.options.engine.dimension()]);
+        let mut whole = scenario.clone();
+        let mut knobs = whole.options.engine.dimension();
+        for episode in std::mem::take(&mut whole.options.episodes) {
+            knobs.count += episode.options.engine.dimension().count;
+            whole.lives.extend(episode.lives);
+        }
+        let mut size = whole.size();
+        size.0.extend([Dimension::new("writes", writes(&whole).len() as u64), knobs]);
         size
     }
 
@@ -162,6 +201,10 @@ impl System for Store {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        // Episodes share nothing, so the one that fails also fails alone.
+        if !shrinker.best().options.episodes.is_empty() {
+            shrinker.adopt(episodes(shrinker.best().clone()));
+        }
         shrink_plan(shrinker, |shrinker| {
             Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
             shrink_writes(shrinker);
@@ -183,49 +226,27 @@ impl AsMut<Engine> for Options {
     }
 }
 
-pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
-    let classes = overrides.classes(source, &Class::DESTRUCTIVE);
-    let mut plan = draw_plan(source, &classes, &[]);
-    let random = &mut source.stream("store", 0);
-    let keys = 16 << below(random, 9);
-    let per_life = 20 + below(random, 50) as usize;
-    let count = overrides.ops.unwrap_or_else(|| affordable_operations(&plan.options.engine));
-    let operations = workload::draw(random, count, keys);
-    plan.fill(&mut source.stream("rounds", 0), &classes, &operations, per_life);
-    plan.options.configurations = Configurations::draw(source, &mut plan, has_knob);
-    plan.options.undoes_damage = true;
-    overrides.restrict(plan)
+/// Each episode as a scenario of its own.
+fn episodes(mut first: Scenario) -> Vec<Scenario> {
+    let mut all = std::mem::take(&mut first.options.episodes);
+    for episode in &mut all {
+        episode.seed ^= first.seed;
+    }
+    all.insert(0, first);
+    all
 }
 
-/// How many operations take about 0.4 CPU seconds.
-fn affordable_operations(engine: &Engine) -> usize {
-    let plain = match engine.storage {
-        StorageOptions::BTree { .. } => 2_400,
-        StorageOptions::Lsm { .. } => 2_400,
-        StorageOptions::BitCask { .. } | StorageOptions::Memory => 4_000,
-    };
-    if engine.encrypted { plain / 2 } else { plain }
-}
-
-fn has_knob(name: &str) -> bool {
-    ["btree.", "bitcask.", "lsm.", "memory."].iter().any(|layer| name.starts_with(layer))
-}
-
-fn draw_plan(source: &Source, classes: &[Class], operations: &[Operation]) -> Scenario {
-    let versioned = chance(&mut source.stream("versions", 0), 250_000);
-    let key_padding = scaled(&mut source.stream("padding", 0), 600) as u16;
-    let key_padding = if versioned { VERSION_PADDING } else { key_padding };
-    let groups = &mut source.stream("groups", 0);
-    let group_keys = NonZeroU16::new(1 << below(groups, 6)).filter(|_| chance(groups, 333_333));
-    let options = |drive: &Drive| Options {
-        engine: Engine::draw(source, drive, has_knob),
-        key_padding,
-        group_keys,
-        versioned,
-        configurations: Configurations::default(),
-        undoes_damage: false,
-    };
-    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, operations)
+/// Removes what tests promises that only the built-in engines make.
+fn make_portable(episode: &mut Scenario) {
+    episode.options.key_set = None;
+    for life in &mut episode.lives {
+        life.operations.retain(|operation| !operation.is_fault() && !matches!(operation, Operation::ReadTogether(_)));
+        life.faults.retain(|fault| match fault {
+            Fault::Damage { how, .. } => Class::DESTRUCTIVE.contains(&Class::Damage(*how)),
+            Fault::Aimed(aimed) => matches!(aimed.effect, Effect::Kill | Effect::PowerLoss),
+            _ => *fault != Fault::SetAside,
+        });
+    }
 }
 
 pub(super) fn adapter() -> Adapter<Store> {
@@ -234,15 +255,6 @@ pub(super) fn adapter() -> Adapter<Store> {
         alone::machine_faults(&Class::DESTRUCTIVE),
         Branching::Forks(Plan::forked),
     )
-}
-
-/// Lets a store check what no read shows, such as its free pages and the depths of its hash buckets.
-fn check_structure(store: &AnyStorage<impl Disk>) -> Result<(), storage::Error> {
-    match store {
-        AnyStorage::BTree(tree) => tree.survey().map(drop),
-        AnyStorage::Lsm(tree) => tree.check(),
-        _ => Ok(()),
-    }
 }
 
 /// The writes of all batches, each with the index of its operation among those of all lives.

@@ -1,10 +1,11 @@
 //! The model of a store: a map, what undoes each batch, and which of its states is certainly durable.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU16;
+use std::rc::Rc;
 
-use engine::storage::{GROUP_END, Pair};
+use engine::storage::Pair;
 
+use super::keys::Keys;
 use super::operation::{Value, Write};
 
 /// How many keys that differ the evidence names.
@@ -14,13 +15,7 @@ pub(super) type State = BTreeMap<u16, Value>;
 
 #[derive(Clone)]
 pub(super) struct Model {
-    key_padding: u16,
-    /// See [`super::Options::group_keys`].
-    group_keys: Option<NonZeroU16>,
-    /// See [`super::Options::versioned`].
-    pub is_versioned: bool,
-    /// The size of the disk's sectors, in bytes.
-    sector: usize,
+    pub keys: Rc<Keys>,
     present: State,
     /// The empty state, and the one after each batch that may have been applied.
     versions: Vec<Version>,
@@ -39,6 +34,8 @@ struct Version {
     vouches_for: usize,
     /// The random bytes of all new values so far. The log has at least as many.
     bytes: usize,
+    /// The bytes of all keys and values after the batch.
+    size: usize,
 }
 
 impl Version {
@@ -72,40 +69,29 @@ pub(super) enum Recovered {
 }
 
 impl Model {
-    pub fn new(key_padding: u16, sector: u32) -> Self {
-        Self {
-            key_padding,
-            group_keys: None,
-            is_versioned: false,
-            sector: sector as usize,
-            present: State::new(),
-            versions: vec![Version::default()],
-            flushed: 0,
-            closed: 0,
-        }
+    pub fn new(keys: Keys) -> Self {
+        Self { keys: Rc::new(keys), present: State::new(), versions: vec![Version::default()], flushed: 0, closed: 0 }
     }
 
-    pub fn with_groups(self, group_keys: Option<NonZeroU16>) -> Self {
-        Self { group_keys, ..self }
+    /// A cheap copy that only answers reads.
+    pub fn without_history(&self) -> Self {
+        Self { keys: Rc::clone(&self.keys), present: self.present.clone(), ..Self::new(Keys::default()) }
     }
 
-    /// What a key and its neighbours begin with, if the keys ask for a hash index.
-    pub fn group(&self, key: u16) -> Option<Vec<u8>> {
-        self.group_keys.map(|keys| [&[1], &(key / keys).to_be_bytes()[..], GROUP_END].concat())
+    /// The pairs that begin with a prefix of this key.
+    pub fn family(&self, key: u16, prefix: &[u8]) -> Vec<Pair> {
+        let is_member = |(key, _): &(&u16, &Value)| self.key(**key).starts_with(prefix);
+        let first = self.present.range(..key).rev().take_while(is_member).last().map_or(key, |(first, _)| *first);
+        self.present.range(first..).take_while(is_member).map(|entry| self.pair(entry)).collect()
     }
 
-    /// The pairs in the group of a key.
-    pub fn members(&self, key: u16) -> Vec<Pair> {
-        let keys = self.group_keys.map_or(1, NonZeroU16::get);
-        let first = key - key % keys;
-        self.present.range(first..=first.saturating_add(keys - 1)).map(|entry| self.pair(entry)).collect()
-    }
-
-    /// The bytes of a key. Their length varies from key to key.
     pub fn key(&self, key: u16) -> Vec<u8> {
-        let most = usize::from(self.key_padding);
-        let padding = if self.is_versioned { most } else { usize::from(key) * 7_919 % (most + 1) };
-        [&self.group(key).unwrap_or_default()[..], &key.to_be_bytes(), &vec![b'k'; padding]].concat()
+        self.keys.bytes(key)
+    }
+
+    /// The bytes of all keys and values.
+    pub fn size(&self) -> usize {
+        self.versions[self.position()].size
     }
 
     pub fn pair(&self, (&key, value): (&u16, &Value)) -> Pair {
@@ -128,15 +114,25 @@ impl Model {
 
     pub fn apply(&mut self, writes: &[Write]) {
         let mut replaced = BTreeMap::new();
+        let mut size = self.size();
         for &Write { key, value } in writes {
             let earlier = replace(&mut self.present, key, value);
+            let key_bytes = self.key(key).len();
+            let size_with = |value: Value| key_bytes + usize::from(value.len);
+            size = size + value.map_or(0, size_with) - earlier.map_or(0, size_with);
             replaced.entry(key).or_insert(earlier);
         }
         replaced.retain(|key, earlier| self.present.get(key).copied() != *earlier);
         let new = replaced.keys().filter_map(|key| self.present.get(key)).copied();
         let bytes = self.versions[self.position()].bytes + new.map(Value::random_bytes).sum::<usize>();
         let vouches_for = if replaced.is_empty() { 0 } else { self.flushed };
-        self.versions.push(Version { replaced, vouches_for, bytes });
+        self.versions.push(Version { replaced, vouches_for, bytes, size });
+    }
+
+    /// To set a store aside is like a batch that removes all keys, and has no record.
+    pub fn clear(&mut self) {
+        let replaced = std::mem::take(&mut self.present).into_iter().map(|(key, value)| (key, Some(value))).collect();
+        self.versions.push(Version { replaced, vouches_for: 0, bytes: self.versions[self.position()].bytes, size: 0 });
     }
 
     /// Notes that the batches up to a position are durable.
@@ -149,21 +145,22 @@ impl Model {
         (self.flushed, self.closed) = (self.position(), self.position());
     }
 
-    /// A misdirected write can be the one with which the store has noted its end.
+    /// A lost or misdirected write can be the one with which the store has noted its end.
     pub fn forget_close(&mut self) {
         self.closed = 0;
     }
 
     /// Whether a store can tell damage to a batch from a torn write: it was closed since, or a durable batch that begins at
-    /// least a sector later says that this one was durable.
-    fn is_vouched_for(&self, position: usize) -> bool {
-        let far_enough = self.versions[position].bytes + self.sector;
+    /// least `reach` bytes later says that this one was durable.
+    fn is_vouched_for(&self, position: usize, reach: usize) -> bool {
+        let far_enough = self.versions[position].bytes + reach;
         let mut later = self.versions[position..=self.flushed].windows(2);
         position <= self.closed || later.any(|pair| pair[0].bytes >= far_enough && pair[1].vouches_for >= position)
     }
 
     /// Compares all pairs of a store that has just started. If they are right, the model goes on from their state.
-    pub fn recover(&mut self, pairs: &[Pair]) -> Recovered {
+    /// Damage can have hit a stretch of `reach` bytes.
+    pub fn recover(&mut self, pairs: &[Pair], reach: usize) -> Recovered {
         let matches = |state: &State| {
             let is_equal =
                 |((&key, value), pair): ((&u16, &Value), &Pair)| pair.1 == value.bytes() && pair.0 == self.key(key);
@@ -179,13 +176,11 @@ impl Model {
         }
         match found {
             None => Recovered::WrongData,
-            Some(found) if found < self.flushed && self.is_vouched_for(found + 1) => Recovered::RolledBack,
+            Some(found) if found < self.flushed && self.is_vouched_for(found + 1, reach) => Recovered::RolledBack,
             Some(found) if found < self.flushed => Recovered::LostLastFlush,
             Some(found) => {
                 self.present = state;
                 self.versions.truncate(found + 1);
-                // A store makes durable what its recovery has found, because others build on it.
-                self.flush(found);
                 Recovered::Right
             }
         }
@@ -201,7 +196,7 @@ impl Model {
 }
 
 /// Names the first keys at which two lists of pairs differ.
-pub(super) fn differences(found: &[Pair], expected: &[Pair]) -> Vec<String> {
+pub(super) fn differences(keys: &Keys, found: &[Pair], expected: &[Pair]) -> Vec<String> {
     let mut sides: BTreeMap<&[u8], [Option<&[u8]>; 2]> = BTreeMap::new();
     for (side, pairs) in [found, expected].into_iter().enumerate() {
         for (key, value) in pairs {
@@ -210,8 +205,7 @@ pub(super) fn differences(found: &[Pair], expected: &[Pair]) -> Vec<String> {
     }
     let shown = |value: Option<&[u8]>| value.map_or("nothing".into(), |value| format!("{} bytes", value.len()));
     let line = |(key, [found, expected]): (&[u8], [Option<&[u8]>; 2])| {
-        let key = key.get(3..).and_then(|rest| rest.strip_prefix(GROUP_END)).unwrap_or(key);
-        let key = key.first_chunk().map_or(format!("{key:?}"), |number| u16::from_be_bytes(*number).to_string());
+        let key = keys.name(key);
         format!("key {key}: the store has {}, which is not the model's {}", shown(found), shown(expected))
     };
     let lines: Vec<String> = sides.into_iter().filter(|(_, [a, b])| a != b).take(NAMED).map(line).collect();
@@ -226,7 +220,7 @@ mod tests {
     fn a_start_must_find_what_was_flushed_and_a_prefix_of_the_rest() {
         let value = Value { start: 7, len: 3, repeats: false };
         let recovered = |keys: &[u16]| {
-            let mut model = Model::new(5, 0);
+            let mut model = Model::new(Keys::default());
             for key in 1..=4 {
                 model.apply(&[Write { key, value: Some(value) }]);
                 if key <= 2 {
@@ -234,7 +228,7 @@ mod tests {
                 }
             }
             let pairs: Vec<Pair> = keys.iter().map(|key| model.pair((key, &value))).collect();
-            model.recover(&pairs)
+            model.recover(&pairs, 0)
         };
         assert_eq!([&[1, 2][..], &[1, 2, 3], &[1, 2, 3, 4]].map(recovered), [Recovered::Right; 3]);
         assert_eq!((recovered(&[1]), recovered(&[])), (Recovered::LostLastFlush, Recovered::RolledBack));
@@ -244,7 +238,7 @@ mod tests {
     #[test]
     fn only_a_batch_after_the_flush_and_in_another_sector_vouches() {
         let is_vouched_for = |len, flush_ends_after| {
-            let mut model = Model::new(0, 512);
+            let mut model = Model::new(Keys::default());
             for key in 1..=3 {
                 model.apply(&[Write { key, value: Some(Value { start: 0, len, repeats: false }) }]);
                 if key == flush_ends_after {
@@ -252,7 +246,7 @@ mod tests {
                 }
             }
             model.flush(3);
-            model.is_vouched_for(1)
+            model.is_vouched_for(1, 512)
         };
         assert_eq!([is_vouched_for(512, 2), is_vouched_for(511, 2), is_vouched_for(512, 3)], [true, false, false]);
     }

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
+use sim_hardware::disk::AimedFault;
 
 /// How many writes of a batch its text names.
 const NAMED: usize = 4;
@@ -74,6 +75,20 @@ pub enum Operation {
     FreeSpace,
     /// An undamaged store checks its own structure.
     Check,
+    /// Completes all background work that is under way, unless space is limited.
+    Settle,
+    /// Each of these reads runs on a thread of its own, and so does a slow flush that is under way.
+    ReadTogether(Vec<Operation>),
+    /// Only this many bytes are free from now on.
+    LimitSpace {
+        free: u32,
+    },
+    Aim(AimedFault),
+    /// A durable bit flips while the store is open. See [`sim_core::machine::Fault::Damage`] for the place.
+    FlipBit {
+        file: u32,
+        permille: u32,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +100,7 @@ pub struct Write {
 }
 
 /// A piece of a fixed string of random bytes. So a value is short as data, and any part of it tells where it belongs.
+/// The last `start` with `repeats` stands for zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Value {
@@ -96,6 +112,11 @@ pub struct Value {
 }
 
 impl Value {
+    /// Zeros look like the parts of a file that were never written.
+    pub(super) fn zeros(len: u16) -> Self {
+        Self { start: u16::MAX, len, repeats: true }
+    }
+
     pub(super) fn bytes(self) -> &'static [u8] {
         static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
             let mut noise = vec![0; 2 << u16::BITS];
@@ -104,17 +125,28 @@ impl Value {
         });
         static REPEATING: LazyLock<Vec<u8>> =
             LazyLock::new(|| NOISE.chunks(8).flat_map(|word| word.repeat(REPEATS)).collect());
+        static ZEROS: [u8; 1 << u16::BITS] = [0; 1 << u16::BITS];
+        if self == Self::zeros(self.len) {
+            return &ZEROS[..self.len.into()];
+        }
         let string = if self.repeats { &REPEATING } else { &NOISE };
         &string[usize::from(self.start)..][..usize::from(self.len)]
     }
 
     /// The bytes that compression leaves at least.
     pub(super) fn random_bytes(self) -> usize {
+        if self == Self::zeros(self.len) {
+            return 0;
+        }
         usize::from(self.len) / if self.repeats { REPEATS } else { 1 }
     }
 }
 
 impl Operation {
+    pub(super) fn is_fault(&self) -> bool {
+        matches!(self, Self::LimitSpace { .. } | Self::Aim(_) | Self::FlipBit { .. })
+    }
+
     pub(super) fn writes(&self) -> &[Write] {
         match self {
             Self::Apply(writes) | Self::ApplyDuringFlush(writes) => writes,
@@ -144,6 +176,14 @@ impl fmt::Display for Operation {
             Self::Close => f.write_str("close, and go on"),
             Self::FreeSpace => f.write_str("free space on the disk"),
             Self::Check => f.write_str("check the structure"),
+            Self::Settle => f.write_str("complete the background work"),
+            Self::ReadTogether(reads) => {
+                f.write_str("at once")?;
+                reads.iter().try_for_each(|read| write!(f, " [{read}]"))
+            }
+            Self::LimitSpace { .. } => f.write_str("limit the space on the disk"),
+            Self::Aim(fault) => write!(f, "{fault}"),
+            Self::FlipBit { .. } => f.write_str("flip a bit on the disk"),
         }?;
         for Write { key, value } in self.writes().iter().take(NAMED) {
             match value {

@@ -2,8 +2,9 @@
 
 use std::ops::{Bound, RangeBounds as _};
 
-use engine::storage::{Block, Entry, Error, Pair, Storage};
+use engine::storage::{Block, Entry, Error, Pair, Storage, VERSION_BYTES};
 
+use super::Operation;
 use super::model::Model;
 
 pub(super) struct Answers {
@@ -45,24 +46,84 @@ impl HeldBlock {
     }
 }
 
-pub(super) fn pair_at(block: &Block, at: usize) -> Result<Pair, Error> {
+/// Does an operation if it is a read.
+pub(super) fn answer(store: &impl Storage, model: &Model, operation: &Operation) -> Result<Vec<Answers>, Error> {
+    Ok(match *operation {
+        Operation::Get { key } => {
+            let mut answers = Vec::from_iter(find_group(store, model, key)?);
+            answers.extend(find_version(store, model, key)?);
+            answers.push(get(store, model, key)?);
+            answers
+        }
+        Operation::Find { key, reverse } => vec![find(store, model, key, reverse)?],
+        Operation::FindLast { key } => find_last(store, model, key)?.into(),
+        Operation::FindRange { first, last } => vec![find_range(store, model, first, last)?],
+        Operation::Scan { from, to, reverse } => vec![scan(store, model, from, to, reverse)?],
+        Operation::ScanBothEnds { from, to, turns } => scan_both_ends(store, model, (from, to), turns)?.into(),
+        _ => Vec::new(),
+    })
+}
+
+pub(super) fn everything(store: &impl Storage) -> Result<Vec<Pair>, Error> {
+    store.scan((Bound::Unbounded, Bound::Unbounded)).collect()
+}
+
+/// Scans all pairs, and looks up each group.
+pub(super) fn audit(store: &impl Storage, model: &Model) -> Result<Vec<Answers>, Error> {
+    let expected = model.present().iter().map(|entry| model.pair(entry)).collect();
+    let mut answers = vec![Answers { found: everything(store)?, expected }];
+    let mut keys: Vec<u16> = model.present().keys().copied().collect();
+    keys.dedup_by_key(|key| model.keys.group(*key));
+    for key in keys {
+        answers.extend(find_group(store, model, key)?);
+    }
+    Ok(answers)
+}
+
+/// `None` if the key has no group, or if the store leaves that group to scans.
+fn find_group(store: &impl Storage, model: &Model, key: u16) -> Result<Option<Answers>, Error> {
+    let Some(group) = model.keys.group(key) else { return Ok(None) };
+    let Some(block) = store.find_equal(&group)? else { return Ok(None) };
+    let found = (0..block.len()).map(|at| pair_at(&block, at)).collect::<Result<_, _>>()?;
+    Ok(Some(Answers { found, expected: model.family(key, &group) }))
+}
+
+/// A store may return the last pair up to the key, or else the last one that is a version of it.
+fn find_version(store: &impl Storage, model: &Model, key: u16) -> Result<[Answers; 2], Error> {
+    let wanted = model.key(key);
+    let stem = &wanted[..wanted.len().saturating_sub(VERSION_BYTES)];
+    let of_block = store.find_version(&wanted)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
+    let of_entry = store.last_version(&wanted)?.map(|entry| pair_of(store, entry)).transpose()?;
+    let earlier = || model.present().range(..=key).rev().map(|entry| model.pair(entry));
+    let is_version = |(key, _): &Pair| key.len() == wanted.len() && key.starts_with(stem);
+    Ok([of_block, of_entry].map(|found| {
+        let last = earlier().next();
+        if found == last {
+            return Answers { found: Vec::from_iter(found), expected: Vec::from_iter(last) };
+        }
+        let expected = earlier().take_while(|(key, _)| key.starts_with(stem)).find(is_version);
+        Answers { found: Vec::from_iter(found.filter(is_version)), expected: Vec::from_iter(expected) }
+    }))
+}
+
+fn pair_at(block: &Block, at: usize) -> Result<Pair, Error> {
     Ok((block.key(at).to_vec(), block.value(at)?.into_owned()))
 }
 
-pub(super) fn get(store: &impl Storage, model: &Model, key: u16) -> Result<Answers, Error> {
+fn get(store: &impl Storage, model: &Model, key: u16) -> Result<Answers, Error> {
     let found = store.get(&model.key(key))?.map(|value| (model.key(key), value));
     let expected = model.present().get_key_value(&key).map(|entry| model.pair(entry));
     Ok(Answers { found: Vec::from_iter(found), expected: Vec::from_iter(expected) })
 }
 
-pub(super) fn find(store: &impl Storage, model: &Model, key: u16, reverse: bool) -> Result<Answers, Error> {
+fn find(store: &impl Storage, model: &Model, key: u16, reverse: bool) -> Result<Answers, Error> {
     let found = store.find(&model.key(key), reverse)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
     let state = model.present();
     let expected = if reverse { state.range(..=key).next_back() } else { state.range(key..).next() };
     Ok(Answers { found: Vec::from_iter(found), expected: Vec::from_iter(expected.map(|entry| model.pair(entry))) })
 }
 
-pub(super) fn scan(store: &impl Storage, model: &Model, from: u16, to: u16, reverse: bool) -> Result<Answers, Error> {
+fn scan(store: &impl Storage, model: &Model, from: u16, to: u16, reverse: bool) -> Result<Answers, Error> {
     let found = store.scan((Bound::Included(model.key(from)), Bound::Excluded(model.key(to))));
     let expected = model.present().range(from..to.max(from)).map(|entry| model.pair(entry));
     Ok(if reverse {
@@ -73,7 +134,7 @@ pub(super) fn scan(store: &impl Storage, model: &Model, from: u16, to: u16, reve
 }
 
 /// A block may end anywhere after its first pair, but must have no gap.
-pub(super) fn find_range(store: &impl Storage, model: &Model, first: u16, last: u16) -> Result<Answers, Error> {
+fn find_range(store: &impl Storage, model: &Model, first: u16, last: u16) -> Result<Answers, Error> {
     let last = last.max(first);
     let last_key = model.key(last);
     let mut found = Vec::new();
@@ -86,7 +147,7 @@ pub(super) fn find_range(store: &impl Storage, model: &Model, first: u16, last: 
     Ok(Answers { found, expected: expected.map(|entry| model.pair(entry)).collect() })
 }
 
-pub(super) fn find_last(store: &impl Storage, model: &Model, key: u16) -> Result<[Answers; 2], Error> {
+fn find_last(store: &impl Storage, model: &Model, key: u16) -> Result<[Answers; 2], Error> {
     let wanted = model.key(key);
     let of_block = store.find_last(&wanted)?.map(|(block, at)| pair_at(&block, at)).transpose()?;
     let of_entry = store.last_up_to(&wanted)?.map(|entry| pair_of(store, entry)).transpose()?;
@@ -94,7 +155,7 @@ pub(super) fn find_last(store: &impl Storage, model: &Model, key: u16) -> Result
     Ok([of_block, of_entry].map(|found| Answers { found: Vec::from_iter(found), expected: expected.clone() }))
 }
 
-pub(super) fn scan_both_ends(
+fn scan_both_ends(
     store: &impl Storage,
     model: &Model,
     bounds: (Bound<u16>, Bound<u16>),

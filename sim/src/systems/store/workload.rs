@@ -19,7 +19,8 @@ enum Kind {
     Shrink,
     Checkpoint,
     Close,
-    FreeSpace,
+    Settle,
+    ReadTogether,
     Check,
     Read,
     HoldBlock,
@@ -27,23 +28,24 @@ enum Kind {
 
 const FIXED: [(Kind, usize); 2] = [(Kind::Apply, 44), (Kind::Read, 8)];
 
-const VARIED: [(Kind, usize); 12] = [
+const VARIED: [(Kind, usize); 13] = [
     (Kind::ApplyDuringFlush, 3),
     (Kind::DeleteRange, 1),
     (Kind::Flush, 10),
     (Kind::SlowFlush, 5),
     (Kind::Compact, 5),
-    (Kind::Shrink, 5),
+    (Kind::Shrink, 8),
     (Kind::Checkpoint, 4),
     (Kind::Close, 1),
-    (Kind::FreeSpace, 1),
+    (Kind::Settle, 2),
+    (Kind::ReadTogether, 1),
     (Kind::Check, 1),
     (Kind::Read, 16),
     (Kind::HoldBlock, 4),
 ];
 
 /// Bounds of the length of a value, and of the bits in the size of a batch. Long values come in small batches.
-const SIZES: [(u64, u64); 7] = [(2, 7), (24, 8), (100, 7), (400, 2), (400, 7), (400, 7), (2_500, 4)];
+const SIZES: [(u64, u64); 9] = [(2, 6), (24, 2), (24, 7), (100, 1), (100, 4), (140, 6), (300, 4), (600, 3), (2_500, 2)];
 
 /// Where a run of neighbouring keys begins.
 #[derive(Clone, Copy)]
@@ -64,6 +66,9 @@ struct Phase {
     runs_ppm: u32,
     deletions_ppm: u32,
     repeats_ppm: u32,
+    zeros_ppm: u32,
+    /// Values of one length replace each other in place, and change no count.
+    fixed_length: Option<u64>,
     longest_value: u64,
     batch_bits: u64,
 }
@@ -74,7 +79,7 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
     // An empty store has nothing to delete.
     phase.deletions_ppm = 100_000;
     let operation = |index| {
-        if chance(random, MILLION / 60) {
+        if chance(random, MILLION / 30) {
             phase = Phase::draw(random, keys);
         }
         let kind = if index == 0 { Kind::Apply } else { phase.kinds.choose(random) };
@@ -85,7 +90,7 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
 
 impl Phase {
     fn draw(random: &mut impl Draw, all_keys: u64) -> Self {
-        let keys = all_keys.div_ceil(choose(random, &[1, 1, 1, 2, 8, 64]));
+        let keys = all_keys.div_ceil(choose(random, &[1, 1, 1, 1, 2, 4, 16]));
         let (longest_value, batch_bits) = choose(random, &SIZES);
         Self {
             kinds: Swarm::draw(random, &FIXED, &VARIED),
@@ -94,8 +99,10 @@ impl Phase {
             order: choose(random, &[Order::Random, Order::Random, Order::Ascending, Order::Descending]),
             written: 0,
             runs_ppm: choose(random, &[0, 300_000, 300_000, MILLION]),
-            deletions_ppm: choose(random, &[0, 100_000, 100_000, 250_000, 600_000, 950_000]),
+            deletions_ppm: choose(random, &[0, 100_000, 100_000, 300_000, 500_000, 800_000, 950_000]),
             repeats_ppm: choose(random, &[0, 0, 500_000, MILLION]),
+            zeros_ppm: choose(random, &[0, 0, 20_000, 400_000]),
+            fixed_length: chance(random, 250_000).then(|| below(random, longest_value)),
             longest_value,
             batch_bits,
         }
@@ -116,7 +123,8 @@ impl Phase {
             Kind::Shrink => Operation::Shrink { steps: choose(random, &[1, 1, 2, 3, 6, 12, 24, 48]) },
             Kind::Checkpoint => Operation::Checkpoint { steps: choose(random, &[1, 1, 2, 8]) },
             Kind::Close => Operation::Close,
-            Kind::FreeSpace => Operation::FreeSpace,
+            Kind::Settle => Operation::Settle,
+            Kind::ReadTogether => Operation::ReadTogether((0..3).map(|_| self.read(random)).collect()),
             Kind::Check => Operation::Check,
             Kind::Read => self.read(random),
             Kind::HoldBlock => Operation::HoldBlock { key: self.key(random), reverse: chance(random, 500_000) },
@@ -130,7 +138,7 @@ impl Phase {
     fn read(&self, random: &mut impl Draw) -> Operation {
         let key = self.key(random);
         let widest = choose(random, &[4, 32, 512]);
-        let to = key + 1 + below(random, widest) as u16;
+        let to = key + below(random, widest) as u16;
         let reverse = chance(random, 500_000);
         match below(random, 7) {
             0 | 1 => Operation::Get { key },
@@ -145,7 +153,8 @@ impl Phase {
     }
 
     fn batch(&mut self, random: &mut impl Draw) -> Vec<Write> {
-        let count: u64 = 1 << below(random, self.batch_bits);
+        let most = self.keys.min(1 << below(random, self.batch_bits));
+        let count = most + below(random, 2) - below(random, most / 2);
         let run = chance(random, self.runs_ppm).then(|| self.begin_run(random, count));
         let run_deletes = chance(random, self.deletions_ppm);
         let write = |index: u64| {
@@ -169,16 +178,15 @@ impl Phase {
     }
 
     fn value(&self, random: &mut impl Draw) -> Value {
-        let longest = match below(random, 2_000) {
-            0 => u64::from(u16::MAX),
-            1..30 => 9_000,
-            _ => self.longest_value,
-        };
-        Value {
-            start: random.draw() as u16,
-            len: below(random, longest) as u16,
-            repeats: chance(random, self.repeats_ppm),
+        let len = match below(random, 10_000) {
+            0 => below(random, u16::MAX.into()),
+            1..30 => below(random, 6_000),
+            _ => self.fixed_length.unwrap_or_else(|| below(random, self.longest_value)),
+        } as u16;
+        if chance(random, self.zeros_ppm) {
+            return Value::zeros(len);
         }
+        Value { start: random.draw() as u16, len, repeats: chance(random, self.repeats_ppm) }
     }
 }
 

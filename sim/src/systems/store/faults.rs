@@ -1,0 +1,168 @@
+//! Divides the operations of an episode into lives, and puts faults among them.
+//!
+//! Faults that a store survives come often: space runs out and returns, and single reads go wrong. A fault that ends the process
+//! comes late in its life. Lives without operations follow some crashes, and are hit during their recovery.
+
+use sim_core::machine::{Class, Damage, Fault, Life, scaled};
+use sim_hardware::disk::{AimedFault, Effect, Kind};
+use sim_hardware::faults::FaultName;
+
+use super::Operation;
+use super::swarm::choose;
+use crate::hardware::draw::{Draw, below, chance};
+use crate::systems::alone::Overrides;
+
+const DAMAGES: [Damage; 11] = [
+    Damage::Rot,
+    Damage::LostSector,
+    Damage::MisdirectedWrite,
+    Damage::FlippedBit,
+    Damage::FlippedBit,
+    Damage::FlippedBit,
+    Damage::RottenEdges,
+    Damage::LostWrite,
+    Damage::LostWrite,
+    Damage::Truncation,
+    Damage::MissingFile,
+];
+
+/// The faults that an episode can have.
+pub(super) struct Faults<'a> {
+    classes: &'a [Class],
+    /// Those that mostly end a process.
+    fatal: Vec<(Effect, Kind)>,
+    transient: Vec<(Effect, Kind)>,
+}
+
+impl<'a> Faults<'a> {
+    pub fn new(classes: &'a [Class], overrides: &Overrides) -> Self {
+        let (mut fatal, mut transient) = (Vec::new(), Vec::new());
+        let at_changes = |effect| [Kind::Sync, Kind::Sync, Kind::Write, Kind::Name].map(|kind| (effect, kind));
+        for class in classes {
+            match class {
+                Class::Crashes => {
+                    for (name, effect) in [(FaultName::Kill, Effect::Kill), (FaultName::PowerLoss, Effect::PowerLoss)] {
+                        if overrides.only().is_none_or(|names| names.contains(&name)) {
+                            fatal.extend(at_changes(effect));
+                        }
+                    }
+                }
+                Class::Errors => {
+                    fatal.extend(at_changes(Effect::Error).repeat(2));
+                    transient.push((Effect::Error, Kind::Read));
+                }
+                Class::DroppedPages => fatal.extend([(Effect::DroppedPages, Kind::Sync); 8]),
+                Class::FullDisk => {
+                    fatal.extend(at_changes(Effect::NoSpace));
+                    transient.push((Effect::NoSpace, Kind::Write));
+                }
+                Class::WrongReads => {
+                    transient.extend([(Effect::RottenRead, Kind::Read), (Effect::MisdirectedRead, Kind::Read)]);
+                }
+                _ => {}
+            }
+        }
+        Self { classes, fatal, transient }
+    }
+
+    /// With `begins_calmly`, the first life has faults only at its end, so that the run has something to lose.
+    pub fn lives(
+        &self,
+        random: &mut impl Draw,
+        operations: Vec<Operation>,
+        begins_calmly: bool,
+    ) -> Vec<Life<Operation>> {
+        let longest = if self.has_damage() { 24 } else { choose(random, &[12, 30, 30, 60, 120]) };
+        let longest = longest.min(operations.len() as u64 / 2);
+        let mut operations = operations.into_iter();
+        let mut lives = Vec::new();
+        while lives.is_empty() || operations.len() > 0 {
+            let share = operations.by_ref().take(1 + below(random, longest) as usize).collect();
+            if begins_calmly && lives.is_empty() {
+                lives.push(Life { faults: Vec::from_iter(self.crash(random)), operations: share });
+                continue;
+            }
+            while chance(random, if self.has_damage() { 550_000 } else { 300_000 }) {
+                lives.push(self.life(random, Vec::new()));
+            }
+            lives.push(self.life(random, share));
+        }
+        lives
+    }
+
+    fn has_damage(&self) -> bool {
+        self.classes.iter().any(|class| matches!(class, Class::Damage(_)))
+    }
+
+    fn crash(&self, random: &mut impl Draw) -> Option<Fault> {
+        let ends = [None, Some(Fault::Kill), Some(Fault::Kill), Some(Fault::PowerLoss), Some(Fault::PowerLoss)];
+        choose(random, &ends).filter(|_| self.classes.contains(&Class::Crashes))
+    }
+
+    fn life(&self, random: &mut impl Draw, operations: Vec<Operation>) -> Life<Operation> {
+        let mut faults = Vec::new();
+        if chance(random, 15_000) {
+            faults.push(Fault::SetAside);
+        }
+        let damage = self.has_damage().then(|| choose(random, &DAMAGES));
+        if let Some(how) = damage {
+            let (file, permille) = place(random);
+            faults.push(Fault::Damage { how, file, permille });
+        }
+        if damage.is_some_and(Damage::is_bad_copy) {
+            return Life { faults, operations };
+        }
+        if !self.classes.is_empty() && chance(random, 300_000) {
+            faults.push(Fault::Unreliable);
+        }
+        if self.classes.contains(&Class::FullDisk) && chance(random, 200_000) {
+            faults.push(Fault::Full { free: free_bytes(random).into() });
+        }
+        let at_start = if operations.is_empty() && chance(random, 700_000) { &self.fatal } else { &self.transient };
+        faults.extend(aim(random, at_start, 10).map(Fault::Aimed));
+        faults.extend(self.crash(random));
+        Life { faults, operations: self.interleave(random, operations) }
+    }
+
+    fn interleave(&self, random: &mut impl Draw, operations: Vec<Operation>) -> Vec<Operation> {
+        let fatal_at = if chance(random, 600_000) { operations.len().saturating_sub(6) } else { usize::MAX };
+        let transient_ppm = choose(random, &[0, 50_000, 300_000]);
+        let space_ppm = if self.classes.contains(&Class::FullDisk) { choose(random, &[50_000, 400_000]) } else { 0 };
+        let mut all = Vec::new();
+        for (index, operation) in operations.into_iter().enumerate() {
+            if index == fatal_at {
+                all.extend(aim(random, &self.fatal, 8).map(Operation::Aim));
+            } else if index < fatal_at && chance(random, transient_ppm) {
+                all.extend(aim(random, &self.transient, 4).map(Operation::Aim));
+            }
+            if chance(random, space_ppm) {
+                let limit = Operation::LimitSpace { free: free_bytes(random) };
+                all.push(if chance(random, 600_000) { limit } else { Operation::FreeSpace });
+            }
+            if self.has_damage() && chance(random, 15_000) {
+                let (file, permille) = place(random);
+                all.push(Operation::FlipBit { file, permille });
+            }
+            all.push(operation);
+        }
+        all
+    }
+}
+
+/// Aims at about as much work as so many syncs stand for.
+fn aim(random: &mut impl Draw, choices: &[(Effect, Kind)], syncs: u64) -> Option<AimedFault> {
+    let &(effect, kind) = choices.get(below(random, choices.len() as u64) as usize)?;
+    let factor = if matches!(kind, Kind::Read | Kind::Write) { choose(random, &[1, 2, 8]) } else { 1 };
+    Some(AimedFault { effect, kind, after: below(random, syncs * factor) as u16 })
+}
+
+fn free_bytes(random: &mut impl Draw) -> u32 {
+    512 * scaled(random, 63) as u32
+}
+
+/// Draws a file and a place in it. Damage is hardest to notice near the end of a log, which is the last file of each engine.
+fn place(random: &mut impl Draw) -> (u32, u32) {
+    let file = if chance(random, 400_000) { Fault::LAST_FILE } else { below(random, 60) as u32 };
+    let from_end = if chance(random, 300_000) { scaled(random, 1_000) } else { below(random, 1_001) };
+    (file, 1_000 - from_end as u32)
+}
