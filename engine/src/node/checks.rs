@@ -8,7 +8,7 @@ use super::job::{Done, Place};
 use super::protocol::ClientId;
 use super::readers::{Needs, ReadersReport};
 use super::session::{Session, Waiting};
-use super::{Error, Node, Retention, Wait};
+use super::{Command, Error, Node, Retention, Wait};
 use crate::disk::Disk;
 use crate::mvcc::Version;
 use crate::raft::{Index, Role};
@@ -23,6 +23,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if should_check!("each request has its answer, or something that will wake it", 32 * sessions) {
             assert!(sessions == 0 || self.serves_clients(), "a node that serves nobody has {sessions} sessions");
             self.gateway.check_sessions(applied);
+self.gateway.check_resends();
         }
         if should_check!("the link and the lock table are those of the present leader", 128) {
             self.gateway.check_link(&self.raft, applied);
@@ -90,7 +91,15 @@ impl Gateway {
         }
     }
 
-    fn check_wait(&self, client: ClientId, session: &Session, applied: Index) {
+    /// Any message may have got lost. So each command must leave again and again, whatever else the node does.
+fn check_resends(&self) {
+let since = self.now.saturating_sub(self.options.resend_ticks);
+for command in self.proposals.commands().chain(self.sequences.commands()).chain(self.times.commands()) {
+assert!(self.proposals.was_sent_since(command, since), "{:?} is not sent again", Command::decode(command));
+}
+}
+
+fn check_wait(&self, client: ClientId, session: &Session, applied: Index) {
         let waiter = (client, session.request);
         let answered = session.answer.as_ref().map(|reply| (reply.client, reply.request));
         let expected = matches!(session.waiting, Waiting::Nothing).then_some(waiter);
@@ -100,7 +109,7 @@ impl Gateway {
             Waiting::Nothing => (!session.locker.is_needed(), "has ended without releasing its locks"),
             Waiting::Read(_) => match self.reads.wait_of(waiter) {
                 Some(Wait::Entry(index)) => (index > applied, "waits for an entry that is applied"),
-                wait => (wait.is_some() || self.awaits_time(waiter), "waits for a snapshot that nobody has asked for"),
+                wait => (wait.is_some() || self.times.has(waiter), "waits for a snapshot that nobody has asked for"),
             },
             Waiting::Job(job) => (!job.is_timed() || self.has_timed_jobs, "has a timeout that no tick looks at"),
             Waiting::Locks(_) => (session.locker.is_involved(), "waits for locks that it has not asked for"),

@@ -24,9 +24,15 @@ use crate::mvcc::{self, Checksum, ChecksumScan, Version};
 use crate::raft::{NodeId, Role, Term};
 use crate::storage::Storage;
 
-/// Small in tests, so that a few rows take several steps and slices.
-const STEP_BYTES: usize = if cfg!(test) { 512 } else { 128 << 10 };
-const SLICE_BYTES: u64 = if cfg!(test) { 200 } else { 2 << 20 };
+knob! {
+    /// How many bytes a node reads in a tick. Small in tests, so that a few rows take several steps.
+    STEP_BYTES = "node.comparison_step", if cfg!(test) { 512 } else { 128 << 10 }, at least 512
+}
+
+knob! {
+    /// How many bytes a round compares.
+    SLICE_BYTES = "node.comparison_slice", if cfg!(test) { 200 } else { 2 << 20 }, at least 200
+}
 
 /// In election timeouts: the pause after an election or a new connection, the least pause between two passes, and how long a
 /// node waits for the checksums of the others.
@@ -116,7 +122,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         {
             let id = RoundId { leader, term: self.raft.term(), tick: now };
             let after = self.comparison.next_after.clone();
-            let slice = Slice { position: self.machine.applied(), after, bytes: SLICE_BYTES };
+            let slice = Slice { position: self.machine.applied(), after, bytes: SLICE_BYTES.get() as u64 };
             self.signals.broadcast(&Content::Compare(id, slice.clone()));
             self.join_round(leader, id, slice)?;
         }
@@ -152,7 +158,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             return Ok(());
         } else {
             self.comparison.steps += 1;
-            match self.machine.store().continue_checksum(scan, STEP_BYTES) {
+            match self.machine.store().continue_checksum(scan, STEP_BYTES.get()) {
                 Ok(None) => return Ok(()),
                 Ok(checksum) => checksum,
                 Err(mvcc::Error::SnapshotTooOld { .. }) => None,

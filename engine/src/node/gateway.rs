@@ -65,7 +65,7 @@ pub(super) struct Gateway {
     trust: Trust,
     pub(super) space: Space,
     /// Reads of a past that is not final yet.
-    times: Times,
+    pub(super) times: Times,
     /// The leader as of the last tick, to notice a new one.
     leader: Option<NodeId>,
     /// `None` while no session has locks.
@@ -137,10 +137,7 @@ impl Gateway {
         self.statements.share(shared);
     }
 
-    /// Whether a request waits for the log to pass a time.
-    pub(super) fn awaits_time(&self, waiter: Waiter) -> bool {
-        self.times.has(waiter)
-    }
+    
 
     pub fn connections(&self) -> usize {
         self.sessions.len()

@@ -574,7 +574,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if !self.gateway.proposals.are_to_send() {
             return;
         }
-        for command in self.gateway.proposals.take() {
+        for command in self.gateway.proposals.take(self.gateway.now, self.gateway.options.resend_ticks) {
             match self.raft.leader() {
                 Some(to) if to == self.config.id => self.leader.propose(command, &mut self.raft),
                 Some(to) => self.out.messages.push(Message::Propose { from: self.config.id, to, command }),

@@ -37,7 +37,11 @@ impl Times {
         self.0.values().any(|passing| passing.waiting.contains(&waiter))
     }
 
-    pub fn under_way(&self) -> usize {
+    pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
+self.0.values().map(|passing| &passing.command)
+}
+
+pub fn under_way(&self) -> usize {
         self.0.len()
     }
 

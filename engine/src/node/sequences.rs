@@ -51,7 +51,11 @@ impl Sequences {
         own.is_some_and(|(_, wanted)| self.proposed.contains_key(&wanted.sequence.instance))
     }
 
-    pub fn under_way(&self) -> usize {
+    pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
+self.proposed.values().map(|reservation| &reservation.command)
+}
+
+pub fn under_way(&self) -> usize {
         self.proposed.len() + self.waiting.len()
     }
 

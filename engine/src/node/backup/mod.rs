@@ -21,8 +21,10 @@ use crate::raft::Index;
 use crate::storage::{self, Storage};
 use file::{Record, Writer};
 
-/// How many bytes of the store are read for a part. The node does nothing else meanwhile.
-const PART: usize = 64 << 10;
+knob! {
+    /// How many bytes of the store are read for a part. The node does nothing else meanwhile.
+    PART = "node.backup_part", 64 << 10, at least 512
+}
 
 /// The questions of backups for a read index have tokens from here on. Those of the gateway count from 0.
 const FIRST_TOKEN: u64 = 1 << 63;
@@ -136,7 +138,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 if crate::check::is_on() {
                     assert!(!self.raft.lacks_state(), "a backup reads a store that a snapshot replaces");
                 }
-                let (pairs, is_last) = self.machine.store().export_part(export, PART)?;
+                let (pairs, is_last) = self.machine.store().export_part(export, PART.get())?;
                 writer.put(&Record::Pairs(pairs), &mut bytes).map_err(unencodable)?;
                 if is_last {
                     writer.put(&Record::End, &mut bytes).map_err(unencodable)?;
