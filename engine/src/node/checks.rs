@@ -23,7 +23,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if should_check!("each request has its answer, or something that will wake it", 32 * sessions) {
             assert!(sessions == 0 || self.serves_clients(), "a node that serves nobody has {sessions} sessions");
             self.gateway.check_sessions(applied);
-self.gateway.check_resends();
+            self.gateway.check_resends();
         }
         if should_check!("the link and the lock table are those of the present leader", 128) {
             self.gateway.check_link(&self.raft, applied);
@@ -92,14 +92,14 @@ impl Gateway {
     }
 
     /// Any message may have got lost. So each command must leave again and again, whatever else the node does.
-fn check_resends(&self) {
-let since = self.now.saturating_sub(self.options.resend_ticks);
-for command in self.proposals.commands().chain(self.sequences.commands()).chain(self.times.commands()) {
-assert!(self.proposals.was_sent_since(command, since), "{:?} is not sent again", Command::decode(command));
-}
-}
+    fn check_resends(&self) {
+        let since = self.now.saturating_sub(self.options.resend_ticks);
+        for command in self.proposals.commands().chain(self.sequences.commands()).chain(self.times.commands()) {
+            assert!(self.proposals.was_sent_since(command, since), "{:?} is not sent again", Command::decode(command));
+        }
+    }
 
-fn check_wait(&self, client: ClientId, session: &Session, applied: Index) {
+    fn check_wait(&self, client: ClientId, session: &Session, applied: Index) {
         let waiter = (client, session.request);
         let answered = session.answer.as_ref().map(|reply| (reply.client, reply.request));
         let expected = matches!(session.waiting, Waiting::Nothing).then_some(waiter);

@@ -137,8 +137,6 @@ impl Gateway {
         self.statements.share(shared);
     }
 
-    
-
     pub fn connections(&self) -> usize {
         self.sessions.len()
     }

@@ -38,10 +38,10 @@ impl Times {
     }
 
     pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
-self.0.values().map(|passing| &passing.command)
-}
+        self.0.values().map(|passing| &passing.command)
+    }
 
-pub fn under_way(&self) -> usize {
+    pub fn under_way(&self) -> usize {
         self.0.len()
     }
 

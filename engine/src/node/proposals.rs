@@ -23,8 +23,8 @@ pub(super) struct Proposals {
     open: BTreeMap<Key, Proposal>,
     /// Commands to hand to the leader when the turn ends.
     to_send: Vec<Arc<[u8]>>,
-/// Only for step checks: the commands that have left lately, each with its tick.
-recent: Vec<(u64, Arc<[u8]>)>,
+    /// Only for step checks: the commands that have left lately, each with its tick.
+    recent: Vec<(u64, Arc<[u8]>)>,
 }
 
 impl Proposals {
@@ -34,16 +34,16 @@ impl Proposals {
     }
 
     /// The commands that ticks send again.
-pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
-self.open.values().filter(|proposal| proposal.sent.is_some()).map(|proposal| &proposal.command)
-}
+    pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
+        self.open.values().filter(|proposal| proposal.sent.is_some()).map(|proposal| &proposal.command)
+    }
 
-/// For step checks: whether a command has left at this tick or later.
-pub fn was_sent_since(&self, command: &Arc<[u8]>, since: u64) -> bool {
-self.recent.iter().rev().any(|(tick, sent)| *tick >= since && sent == command)
-}
+    /// For step checks: whether a command has left at this tick or later.
+    pub fn was_sent_since(&self, command: &Arc<[u8]>, since: u64) -> bool {
+        self.recent.iter().rev().any(|(tick, sent)| *tick >= since && sent == command)
+    }
 
-pub fn under_way(&self) -> usize {
+    pub fn under_way(&self) -> usize {
         self.open.len() + self.to_send.len()
     }
 
@@ -88,10 +88,10 @@ pub fn under_way(&self) -> usize {
     /// Takes the commands to send to the leader. Without a leader the caller may drop them: a later tick sends them
     /// again.
     pub fn take(&mut self, now: u64, resend_ticks: u64) -> Vec<Arc<[u8]>> {
-if crate::check::is_on() {
-self.recent.retain(|(tick, _)| now - tick <= resend_ticks);
-self.recent.extend(self.to_send.iter().map(|command| (now, Arc::clone(command))));
-}
+        if crate::check::is_on() {
+            self.recent.retain(|(tick, _)| now - tick <= resend_ticks);
+            self.recent.extend(self.to_send.iter().map(|command| (now, Arc::clone(command))));
+        }
         std::mem::take(&mut self.to_send)
     }
 }

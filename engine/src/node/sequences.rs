@@ -52,10 +52,10 @@ impl Sequences {
     }
 
     pub fn commands(&self) -> impl Iterator<Item = &Arc<[u8]>> {
-self.proposed.values().map(|reservation| &reservation.command)
-}
+        self.proposed.values().map(|reservation| &reservation.command)
+    }
 
-pub fn under_way(&self) -> usize {
+    pub fn under_way(&self) -> usize {
         self.proposed.len() + self.waiting.len()
     }
 

@@ -6,7 +6,7 @@ use engine::disk::{Disk, is_file_of_keyring};
 use engine::mvcc;
 use engine::node::Node;
 use engine::node::protocol::next_transaction;
-use engine::raft::Role;
+use engine::raft::{Raft, Role};
 use engine::storage::{AnyStorage, Status, Storage, Survey, closed};
 use scenarios::{EngineOptions, StorageOptions};
 
@@ -38,14 +38,40 @@ pub fn of_requests<D: Disk, S: Storage>(node: &Node<D, S>, clients: u64) -> Vec<
     ]
 }
 
+/// A compaction must drop as much as it keeps. It also keeps a collection that is not applied yet.
+pub fn log_bytes(raft: &Raft, margin: u64) -> Gauge {
+    let value = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
+    Gauge { name: "log-bytes", value, bound: margin.saturating_add(64).saturating_mul(2) }
+}
+
+pub fn expired_records<D: Disk, S: Storage>(node: &Node<D, S>, retention: u64) -> Result<Gauge, mvcc::Error> {
+    // The removal itself takes positions, and so do the garbage collections meanwhile.
+    let oldest = next_transaction(0, node.machine().applied().saturating_sub(4 * retention));
+    let value = node.machine().records(0, usize::MAX)?.iter().filter(|(_, number)| *number < oldest).count() as u64;
+    Ok(Gauge { name: "expired-records", value, bound: 0 })
+}
+
+/// The leader moves the watermark once twice the retention has accumulated.
+pub fn uncollected_positions<D: Disk, S: Storage>(node: &Node<D, S>, retention: u64) -> Gauge {
+    let store = node.machine().store();
+    Gauge { name: "uncollected-positions", value: store.applied() - store.watermark(), bound: 2 * retention }
+}
+
 /// Reads a node's gauges. `clients` may be connected.
 pub fn read(
     OrreryNode { node, disk, checks_all_data, .. }: &OrreryNode,
     options: &EngineOptions,
     clients: u64,
 ) -> Result<Vec<Gauge>, mvcc::Error> {
-    let records = options.outcome_retention.map(|_| node.machine().records(0, usize::MAX)).transpose()?;
     let mut gauges = of_requests(node, clients);
+    // A client that is still connected may have a transaction open, which holds the watermark and the horizon.
+    if clients == 0 || options.upkeep.is_none() {
+        gauges.extend(options.outcome_retention.map(|retention| expired_records(node, retention)).transpose()?);
+        gauges.extend(options.retention.map(|retention| uncollected_positions(node, retention)));
+    }
+    if options.storage != StorageOptions::Memory {
+        gauges.extend(options.log_margin.map(|margin| log_bytes(node.raft(), margin)));
+    }
     let (raft, store) = (node.raft(), node.machine().store());
     let gauge = |name, value, bound| Gauge { name, value, bound };
     // An LSM tree has as many tables as its manifest names, and it sets all of its files aside.
@@ -64,27 +90,10 @@ pub fn read(
         // entries of an earlier leader, until new ones replace them.
         gauges.push(gauge("uncommitted-entries", raft.last_index() - raft.commit_index(), 1));
     }
-    if let Some(margin) = options.log_margin.filter(|_| options.storage != StorageOptions::Memory) {
-        // A compaction must drop as much as it keeps. It also keeps a collection that is not applied yet.
-        let bytes = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
-        gauges.push(gauge("log-bytes", bytes, margin.saturating_add(64).saturating_mul(2)));
-    }
-    // A client that is still connected may have a transaction open, which holds the watermark and the horizon.
-    let may_be_held = clients > 0 && options.upkeep.is_some();
-    if let Some((retention, records)) = options.outcome_retention.zip(records).filter(|_| !may_be_held) {
-        // The removal itself takes positions, and so do the garbage collections meanwhile.
-        let oldest = next_transaction(0, store.applied().saturating_sub(4 * retention));
-        gauges.push(gauge("expired-records", records.iter().filter(|(_, number)| *number < oldest).count() as u64, 0));
-    }
     if options.earlier_files {
         let (table, rows) = earlier::TABLE;
         let found = contents::count_rows(&store, store.applied(), table)?;
         gauges.push(gauge("changed-earlier-rows", found.abs_diff(rows) as u64, 0));
-    }
-    if let Some(retention) = options.retention.filter(|_| !may_be_held) {
-        // The leader moves the watermark once twice the retention has accumulated.
-        let kept = store.applied() - store.watermark();
-        gauges.push(gauge("uncollected-positions", kept, 2 * retention));
     }
     if let StorageOptions::BitCask { compact_garbage_percent, compact_min_bytes } = options.storage {
         let status = store.storage().status();

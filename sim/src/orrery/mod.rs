@@ -15,6 +15,7 @@ pub(crate) mod encryption;
 pub(crate) mod gauges;
 mod ledger;
 pub(crate) mod locks;
+pub(crate) mod monitor;
 pub(crate) mod node;
 mod packet;
 pub(crate) mod postgres;

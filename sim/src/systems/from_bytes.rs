@@ -4,6 +4,7 @@ use sim_core::System;
 
 use super::alone::Overrides;
 use super::embedded::{self, Embedded};
+use super::nodes::{self, Nodes};
 use super::servers::{self, Servers};
 use super::sessions::{self, Sessions};
 use super::source::Source;
@@ -39,6 +40,12 @@ impl FromBytes for Sessions {
 impl FromBytes for Servers {
     fn from_bytes(bytes: &[u8], overrides: &Overrides) -> Self::Scenario {
         draw_varied(bytes, |source| servers::draw(source, overrides))
+    }
+}
+
+impl FromBytes for Nodes {
+    fn from_bytes(bytes: &[u8], overrides: &Overrides) -> Self::Scenario {
+        draw_varied(bytes, |source| nodes::Scenario::draw(source, overrides))
     }
 }
 

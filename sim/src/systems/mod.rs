@@ -6,6 +6,7 @@ mod cluster_adapter;
 pub mod embedded;
 mod from_bytes;
 mod mixed;
+mod nodes;
 pub mod servers;
 pub mod sessions;
 mod source;
@@ -22,6 +23,7 @@ pub use alone::{Engine, Overrides};
 pub(crate) use cluster_adapter::{Chosen, chosen, overrides as cluster_overrides};
 pub use embedded::Embedded;
 pub use from_bytes::FromBytes;
+pub use nodes::Nodes;
 pub use servers::Servers;
 pub use sessions::Sessions;
 pub use store::Store;
@@ -33,6 +35,7 @@ pub(crate) fn subjects() -> Subjects {
     subjects.add(embedded::adapter());
     subjects.add(sessions::adapter());
     subjects.add(servers::adapter());
+    subjects.add(nodes::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     subjects.add(sim_clusters::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -17,7 +17,6 @@ mod faults;
 mod hold;
 mod jobs;
 mod machines;
-mod monitor;
 mod network;
 mod observer;
 mod odd_node;

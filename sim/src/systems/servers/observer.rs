@@ -12,11 +12,10 @@ use sim_core::machine::scaled;
 
 use super::hold::Hold;
 use super::machines::{Machine, World};
-use super::monitor;
 use super::network::elapsed;
 use crate::hardware::draw::{Dice, chance};
 use crate::orrery::encryption::Files;
-use crate::orrery::{gauges, locks};
+use crate::orrery::{gauges, locks, monitor};
 use crate::run::verdict::{Finding, Verdict};
 
 pub(super) type Node = HostNode<Files>;

@@ -86,10 +86,10 @@ pub(super) async fn old_image(world: &Rc<World>) -> Result<(), Broken> {
 
 pub(super) async fn divergence(world: &Rc<World>, odd: &Rc<Machine>) -> Result<(), Broken> {
     // A comparison reads one step in each tick. The deadline below is for the pace of a real server.
-for knob in engine::knob::all().into_iter().filter(|knob| knob.name.starts_with("node.comparison_")) {
-knob.set(knob.default);
-}
-write(world, odd, "genuine").await?;
+    for knob in engine::knob::all().into_iter().filter(|knob| knob.name.starts_with("node.comparison_")) {
+        knob.set(knob.default);
+    }
+    write(world, odd, "genuine").await?;
     stop(world, odd).await?;
     odd.disk.restart();
     forge(odd).map_err(|error| Broken(format!("the store of a stopped server cannot be changed: {error}")))?;

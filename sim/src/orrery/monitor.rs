@@ -1,13 +1,14 @@
-//! Reports the turns of a server's node to the monitor of Raft's safety, in the order that the monitor asks for.
+//! Reports the turns of a node to the monitor of Raft's safety, in the order that the monitor asks for.
 
 use checkers::Violation;
 use checkers::raft::{HardState, Monitor};
+use engine::disk::Disk;
 use engine::node::protocol::Message;
-use engine::node::{Decided, Ready, Repair};
+use engine::node::{Decided, Node, Ready, Repair};
 use engine::raft::{Payload, Raft, Role};
+use engine::storage::Storage;
 use scenarios::MessageKind;
 
-use super::observer::Node;
 use crate::hardware::disk::SimDisk;
 use crate::orrery::node::{content, hard_state, voters};
 use crate::orrery::{LOG, Packet};
@@ -16,7 +17,7 @@ use crate::universe::system;
 /// A cluster is founded by one node. The monitor finds all later quorums in the logs.
 const FIRST_QUORUM: usize = 1;
 
-pub(super) fn opened(monitor: &mut Monitor, node: &Node) -> Result<(), Violation> {
+pub fn opened<D: Disk, S: Storage>(monitor: &mut Monitor, node: &Node<D, S>) -> Result<(), Violation> {
     let (id, raft) = (usize::from(node.id()), node.raft());
     let has_lost_log = matches!(node.repaired(), Repair::LogLost(_));
     if has_lost_log {
@@ -43,7 +44,7 @@ pub(super) fn opened(monitor: &mut Monitor, node: &Node) -> Result<(), Violation
     report_role(monitor, raft)
 }
 
-pub(super) fn before_sync(monitor: &mut Monitor, raft: &Raft) -> Result<(), Violation> {
+pub fn before_sync(monitor: &mut Monitor, raft: &Raft) -> Result<(), Violation> {
     let id = usize::from(raft.id());
     if let Some(first) = raft.unpersisted().and_then(|unpersisted| unpersisted.entries.first()) {
         monitor.overwriting(id, first.index);
@@ -54,7 +55,7 @@ pub(super) fn before_sync(monitor: &mut Monitor, raft: &Raft) -> Result<(), Viol
     if raft.is_recovering() { Ok(()) } else { monitor.reinstated(id) }
 }
 
-pub(super) fn after_sync(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &SimDisk) -> Result<(), Violation> {
+pub fn after_sync(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &SimDisk) -> Result<(), Violation> {
     let id = usize::from(raft.id());
     if let Some(state) = ready.hard_state {
         monitor.wrote(id, hard_state(state));

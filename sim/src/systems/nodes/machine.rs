@@ -1,0 +1,250 @@
+//! A machine with its disk, and the process that hosts its node.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use checkers::raft::Monitor;
+use engine::node::protocol::ReplyBody;
+use engine::node::{self, Config, GatewayOptions, Input, Job, Ready, ReplicaState, Retention};
+use engine::raft;
+use engine::sql::types::Dialect;
+use engine::sql::{Inbox, Locking, Subscription};
+use engine::storage::{AnyStorage, Compression};
+use scenarios::StorageOptions;
+use scenarios::streams::stream;
+
+use super::backup::RunningBackup;
+use super::model::Model;
+use super::network::{CLIENTS, Content, Packet};
+use super::scenario::Options;
+use super::statement::CHANNEL;
+use super::{Broken, choose};
+use crate::hardware::disk::{DiskOptions, SimDisk};
+use crate::hardware::draw::{Dice, Draw as _, below, chance};
+use crate::orrery::{NodeDisk, encryption, locks, monitor};
+
+pub type Node = node::Node<NodeDisk, AnyStorage<NodeDisk>>;
+
+/// The cheapest store that survives a crash.
+pub const STORAGE: StorageOptions =
+    StorageOptions::BitCask { compact_garbage_percent: 50, compact_min_bytes: 16 << 10 };
+pub const STORE: &str = "store";
+
+pub const ROUND_MS: u64 = 5;
+pub const TICK_ROUNDS: u64 = 4;
+pub const ELECTION_TICKS: u32 = 5;
+
+/// A clock is ahead by less than so many rounds.
+pub const SKEW_ROUNDS: u64 = 16;
+
+/// What a perfect clock shows in a round, in milliseconds since 1970.
+pub fn true_time(round: u64) -> u64 {
+    1_800_000_000_000 + round * ROUND_MS
+}
+
+pub fn new_disk(seed: u64, number: u8) -> SimDisk {
+    let options = DiskOptions { keep_unsynced_ppm: 500_000, keep_directory_ppm: 500_000, ..DiskOptions::default() };
+    SimDisk::new(options, stream(seed, "disk", number.into()))
+}
+
+/// The disk as a process that starts now sees it.
+pub fn files(disk: &SimDisk) -> NodeDisk {
+    NodeDisk::Direct(disk.unseen(|| encryption::unlock(disk, false, 0)).expect("a plain disk needs no key"))
+}
+
+pub struct Machine {
+    pub id: u8,
+    pub disk: SimDisk,
+    pub process: Option<Process>,
+    pub until: FaultEnds,
+    /// Set from the loss of its log or its store until it has both again.
+    pub is_damaged: bool,
+}
+
+/// The rounds in which the faults of a machine end.
+#[derive(Default)]
+pub struct FaultEnds {
+    pub down: u64,
+    pub paused: u64,
+    pub held: u64,
+    pub full: u64,
+}
+
+pub struct Process {
+    pub node: Node,
+    pub inputs: Vec<Packet>,
+    pub ready: Ready,
+    pub backups: Vec<RunningBackup>,
+    pub is_stopping: bool,
+    /// The highest cluster version that it supports.
+    pub version: u8,
+    /// Set from a start or a snapshot until its data were compared with those of the model.
+    is_unchecked: bool,
+    has_work: bool,
+    jobs: VecDeque<Job>,
+    skew_rounds: u64,
+    lock_steps: u64,
+    /// The inbox of some session, and the position up to which it was checked.
+    listener: Option<(Arc<Inbox>, u64)>,
+}
+
+fn config(id: u8, known_nodes: u8, options: Options, dice: &mut Dice) -> Config {
+    Config {
+        id,
+        peers: (1..=known_nodes).filter(|peer| *peer != id).collect(),
+        raft: raft::Options {
+            election_ticks: ELECTION_TICKS,
+            heartbeat_ticks: choose(dice, &[1, 2, 2]),
+            max_entries_per_append: choose(dice, &[1, 2, 64]),
+            max_bytes_per_append: choose(dice, &[400, 1 << 20]),
+            max_inflight_entries: choose(dice, &[4, 8, 64]),
+        },
+        gateway: GatewayOptions {
+            resend_ticks: options.resend_ticks,
+            idle_ticks: 30,
+            idle_lock_ticks: 10,
+            tick_ms: TICK_ROUNDS * ROUND_MS,
+            isolation: engine::mvcc::Isolation::ReadCommitted,
+            locking: choose(dice, &[Locking::On, Locking::Off]),
+            dialect: Dialect::Postgres,
+            ..GatewayOptions::default()
+        },
+        flush_every: choose(dice, &[1, 4, 30, 1_000]),
+        retention: Some(options.retention),
+        buggify: choose(dice, &[0, 1]) * dice.draw(),
+    }
+}
+
+impl Process {
+    /// Opens a node with all that a server turns on. Until its log has members, it knows the ids up to `known_nodes`.
+    pub fn open(
+        machine: &Machine,
+        known_nodes: u8,
+        version: u8,
+        options: Options,
+        dice: &mut Dice,
+    ) -> Result<Self, node::Error> {
+        let files = files(&machine.disk);
+        let store = |freshness| STORAGE.open(files.clone(), STORE, freshness);
+        let mut node = Node::open(config(machine.id, known_nodes, options, dice), files.clone(), dice.draw(), store)?;
+        node.end_faults();
+        node.limit_log(options.log_margin);
+        node.expire_outcomes(options.outcome_retention);
+        node.compress(choose(dice, &[Compression::None, Compression::None, Compression::Lz4]));
+        node.limit_wait_for_leader(choose(dice, &[2, 8, u64::MAX]));
+        node.cache_results(choose(dice, &[0, 1 << 16]));
+        let mut limits = Retention::default();
+        limits.time_ms = choose(dice, &[None, None, Some(100)]);
+        limits.bytes = choose(dice, &[2_000, u64::MAX]);
+        node.follow_readers(limits);
+        if chance(dice, 600_000) {
+            node.economize_reads();
+        }
+        if chance(dice, 200_000) {
+            node.renew_statistics(20);
+        }
+        if version == node::NEXT_VERSION {
+            node.support_next_version();
+        }
+        Ok(Self {
+            node,
+            inputs: Vec::new(),
+            ready: Ready::default(),
+            backups: Vec::new(),
+            is_stopping: false,
+            version,
+            is_unchecked: true,
+            has_work: true,
+            jobs: VecDeque::new(),
+            skew_rounds: below(dice, SKEW_ROUNDS),
+            lock_steps: 0,
+            listener: None,
+        })
+    }
+
+    /// Gives the node the inputs of a round. Returns whether it needs a turn.
+    pub fn step(&mut self, round: u64, is_held: bool, dice: &mut Dice) -> Result<bool, node::Error> {
+        let ticks = (round + self.skew_rounds).is_multiple_of(TICK_ROUNDS);
+        let job = self.jobs.pop_front_if(|_| !is_held && chance(dice, 600_000));
+        if !ticks && !self.has_work && self.inputs.is_empty() && job.is_none() {
+            return Ok(false);
+        }
+        let node = &mut self.node;
+        node.tell_clocks(true_time(round + self.skew_rounds), round * ROUND_MS);
+        node.hold_chores(is_held);
+        if ticks {
+            node.step(Input::Tick)?;
+        }
+        for Packet { from, content, .. } in self.inputs.drain(..) {
+            match content {
+                Content::Message(message) => node.step(Input::Peer(message))?,
+                Content::Signal(signal) => node.step_signal(from, signal)?,
+                Content::Request(request) => node.step(Input::Client(request))?,
+                Content::Reply(_) => unreachable!("replies go to clients"),
+            }
+        }
+        if let Some(job) = job {
+            node.step(Input::Done(Box::new(job.run(&node.replica(), &|| {}))))?;
+        }
+        Ok(true)
+    }
+
+    pub fn sync(&mut self) -> Result<(), node::Error> {
+        self.has_work = self.node.ready(&mut self.ready)?;
+        self.jobs.extend(self.ready.jobs.drain(..));
+        Ok(())
+    }
+
+    /// Judges a turn, before its output leaves.
+    pub fn check(&mut self, disk: &SimDisk, monitor: &mut Monitor, model: &mut Model) -> Result<(), Broken> {
+        let node = &self.node;
+        monitor::after_sync(monitor, node.raft(), &self.ready, disk)?;
+        model.follow(node)?;
+        if std::mem::replace(&mut self.lock_steps, node.lock_steps()) != node.lock_steps() {
+            locks::check(node)?;
+        }
+        if node.replica_state() != ReplicaState::Sound {
+            let message = format!("n{} has found that its data differ from those of its peers", node.id());
+            return Err(Broken::safety("members", "differs", message));
+        }
+        if node.raft().lacks_state() {
+            self.is_unchecked = true;
+        } else if node.machine().applied() == model.position() && std::mem::take(&mut self.is_unchecked) {
+            disk.unseen(|| model.compare(node))?;
+        }
+        self.check_listener(model)
+    }
+
+    /// Until it is told of its end, a listener hears exactly the notifications of the entries that its node passes.
+    fn check_listener(&mut self, model: &mut Model) -> Result<(), Broken> {
+        let applied = self.node.machine().applied();
+        let Some((inbox, checked)) = &mut self.listener else {
+            let connected = self.ready.replies.iter().find(|reply| matches!(reply.body, ReplyBody::Connected(_)));
+            if let Some(inbox) = connected.and_then(|reply| self.node.inbox(reply.client)) {
+                inbox.subscribe(vec![Subscription::Listen(CHANNEL.into())]);
+                self.listener = Some((inbox, applied));
+            }
+            return Ok(());
+        };
+        let positions = std::mem::replace(checked, applied) + 1..=applied;
+        if positions.is_empty() {
+            return Ok(());
+        }
+        let senders = std::iter::from_fn(|| inbox.take().transpose()).map(|delivery| delivery.map(|it| it.sender));
+        let Ok(heard) = senders.collect::<Result<Vec<u64>, _>>() else {
+            self.listener = None;
+            return Ok(());
+        };
+        let sent: Vec<u64> = positions.filter_map(|position| model.states[position as usize].notifier).collect();
+        model
+            .require(heard == sent, "misheard", || format!("up to {applied}, a listener hears {heard:?}, not {sent:?}"))
+    }
+
+    pub fn output(&mut self) -> impl Iterator<Item = Packet> {
+        let from = self.node.id();
+        let signals = self.node.take_signals().into_iter().map(|(to, signal)| (to, Content::Signal(signal)));
+        let messages = self.ready.messages.drain(..).map(|message| (message.to(), Content::Message(message)));
+        let replies = self.ready.replies.drain(..).map(|reply| (CLIENTS, Content::Reply(reply)));
+        signals.chain(messages).chain(replies).map(move |(to, content)| Packet { from, to, content })
+    }
+}
