@@ -2,25 +2,60 @@
 
 use std::collections::BTreeMap;
 
+use super::conditions::COMPARISONS;
 use super::order::Order;
 use super::tree::{Alias, Bindings, Expression, Generator, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::{Row, Value};
 
-/// A name, what follows the call to make it an integer, and the result for the arguments of a group.
-type Function = (&'static str, &'static str, fn(&[Value]) -> Value);
+/// Where an aggregate has integers, and where values of the domain.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Signature {
+    Values,
+    Integers,
+    Count,
+}
 
-const FUNCTIONS: [Function; 4] = [
-    ("count", "", |values| Some(values.iter().flatten().count() as i64)),
-    ("min", "", |values| values.iter().flatten().copied().min()),
-    ("max", "", |values| values.iter().flatten().copied().max()),
-    ("sum", "::bigint", |values| values.iter().flatten().copied().reduce(|a, b| a + b)),
+/// A call with `@` for its argument and `#` for FILTER and OVER, and its result for the arguments that are not NULL.
+type Function = (&'static str, Signature, fn(&[i64]) -> Value);
+
+const COUNT: Function = ("count(@)#", Signature::Count, |all| Some(all.len() as i64));
+const MIN: Function = ("min(@)#", Signature::Values, |all| all.iter().copied().min());
+const MAX: Function = ("max(@)#", Signature::Values, |all| all.iter().copied().max());
+const SUM: Function = ("(sum(@)#)::bigint", Signature::Integers, sum);
+
+const RARER: [Function; 8] = [
+    ("floor(avg(@)# * 4)::int", Signature::Integers, quadrupled_mean),
+    ("floor(avg(@::float8)# * 4)::int", Signature::Integers, quadrupled_mean),
+    ("(sum(@::int)#)", Signature::Integers, sum),
+    // The sum does not fit into a word.
+    ("(sum(@ * 4000000000000000000::numeric)# / 4e18)::int", Signature::Integers, sum),
+    ("(bool_and(@ > 0)#)::int", Signature::Integers, |all| all.iter().map(|&number| i64::from(number > 0)).min()),
+    ("(bool_or(@ > 1)#)::int", Signature::Integers, |all| all.iter().map(|&number| i64::from(number > 1)).max()),
+    ("bit_xor(@)#", Signature::Integers, |all| all.iter().copied().reduce(|a, b| a ^ b)),
+    ("length(string_agg(@::text, ', ')#)", Signature::Integers, |all| {
+        all.iter().map(|number| number.to_string().len() as i64).reduce(|a, b| a + 2 + b)
+    }),
 ];
-const COUNT_ROWS: Function = ("count", "", |values| Some(values.len() as i64));
-const SECOND: Function = ("array_agg", "[2]", |values| values.get(1).copied().flatten());
+
+const SECOND: Function = ("(array_remove(array_agg(@)#, NULL))[2]", Signature::Values, |all| all.get(1).copied());
+const MEDIAN: Function = ("percentile_disc(0.5) WITHIN GROUP (ORDER BY @)#", Signature::Values, |all| {
+    Some(*all.to_vec().select_nth_unstable(all.len().checked_sub(1)? / 2).1)
+});
+
+fn sum(all: &[i64]) -> Value {
+    all.iter().copied().reduce(|a, b| a + b)
+}
+
+fn quadrupled_mean(all: &[i64]) -> Value {
+    Some((4 * sum(all)?).div_euclid(all.len() as i64))
+}
 
 /// A clause on the keys `@` and `#`, and which of the two each of its grouping sets has.
-const GROUPINGS: [(&str, &[[bool; 2]]); 8] = [
+const GROUPINGS: [(&str, &[[bool; 2]]); 11] = [
     ("", &[[false, false]]),
+    ("GROUP BY ()", &[[false, false]]),
+    ("GROUP BY @, @", &[[true, false]]),
+    ("GROUP BY @, ROLLUP (#)", &[[true, true], [true, false]]),
     ("GROUP BY @", &[[true, false]]),
     ("GROUP BY #", &[[false, true]]),
     ("GROUP BY @, #", &[[true, true]]),
@@ -33,11 +68,11 @@ const GROUPINGS: [(&str, &[[bool; 2]]); 8] = [
 pub struct Aggregate {
     pub sql: String,
     alias: Alias,
-    place: usize,
+    argument: Expression,
     is_distinct: bool,
     order: Option<Order>,
     filter: Option<Expression>,
-    fold: fn(&[Value]) -> Value,
+    fold: fn(&[i64]) -> Value,
 }
 
 impl Aggregate {
@@ -49,63 +84,110 @@ impl Aggregate {
         if let Some(order) = &self.order {
             order.sort(&mut rows);
         }
-        let mut values: Vec<Value> = rows.iter().map(|row| row[self.place]).collect();
+        let mut values: Vec<i64> =
+            rows.iter().filter_map(|row| self.argument.value(bindings.bind(self.alias, *row))).collect();
         if self.is_distinct {
             values.sort_unstable();
             values.dedup();
         }
-        (self.fold)(&values)
+        let result = (self.fold)(&values);
+        bindings.limit(result);
+        result
     }
 }
 
 impl Generator<'_> {
     /// An aggregate of the rows of `alias`. `over` is the clause of its window, or empty.
     pub fn aggregate(&mut self, scope: &[Alias], alias: Alias, over: &str) -> Aggregate {
-        let place = self.scene.below(3);
-        let argument = column(alias, place).sql;
-        let order = (over.is_empty() && self.scene.one_in(6)).then(|| Order::total(self.scene));
-        let is_distinct = over.is_empty() && order.is_none() && self.scene.one_in(4);
-        let filter = self.scene.one_in(5).then(|| self.condition(&within(scope, alias), alias));
-        let ((name, suffix, fold), argument) = match &order {
-            Some(order) => (SECOND, format!("{argument} ORDER BY {}", order.sql(alias))),
-            None if is_distinct => (self.scene.choose(&FUNCTIONS), format!("DISTINCT {argument}")),
+        let inner = within(scope, alias);
+        let own = self.column_of(alias);
+        let mut argument = self.computed(&inner, own);
+        let filter = self.scene.one_in(5).then(|| self.condition(&inner, alias));
+        let mut order = None;
+        let mut is_distinct = false;
+        let (call, mut signature, fold) = match self.scene.below(16) {
+            0 if over.is_empty() => {
+                order = Some(Order::total(self.scene));
+                SECOND
+            }
+            1 if over.is_empty() => MEDIAN,
             // With a filter on outer columns alone, count(*) would belong to the outer query.
-            None if filter.is_none() && self.scene.one_in(5) => (COUNT_ROWS, "*".to_owned()),
-            None => (self.scene.choose(&FUNCTIONS), argument),
+            2 | 3 if filter.is_none() => {
+                argument = Expression::new("*".into(), |_| Some(1));
+                COUNT
+            }
+            function => {
+                is_distinct = over.is_empty() && self.scene.one_in(3);
+                self.scene.choose(if function < 7 { &RARER[..] } else { &[COUNT, MIN, MAX, SUM, SUM] })
+            }
         };
+        let mut call = call.to_owned();
+        if call == SUM.0 && self.domain.is_linear {
+            call = format!("(sum(@)#)::{}", self.domain.widest());
+            signature = Signature::Values;
+        }
+        if signature == Signature::Integers {
+            argument = self.domain.decoded(&argument).within("(@)");
+        }
+        if is_distinct {
+            argument = argument.within("DISTINCT @");
+        }
+        if let Some(order) = &order {
+            argument = argument.within(&format!("@ ORDER BY {}", order.sql(alias)));
+        }
         let clause = filter.as_ref().map_or_else(String::new, |filter| format!(" FILTER (WHERE {})", filter.sql));
-        let sql = format!("({name}({argument}){clause}{over}){suffix}");
-        Aggregate { sql, alias, place, is_distinct, order, filter, fold }
+        let mut sql = call.replace('@', &argument.sql).replace('#', &(clause + over));
+        if signature != Signature::Values {
+            sql = self.domain.encode.replace('@', &sql);
+        }
+        Aggregate { sql, alias, argument, is_distinct, order, filter, fold }
     }
 
     pub fn group(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
-        let first = self.scene.below(3);
-        let places = [first, (first + 1 + self.scene.below(2)) % 3];
-        let names = places.map(|place| column(alias, place).sql);
         let (clause, sets) = self.scene.choose(&GROUPINGS);
-        let clause = clause.replace('@', &names[0]).replace('#', &names[1]);
-        let keys: Vec<usize> = (0..2).filter(|&key: &usize| sets.iter().any(|set| set[key])).collect();
-        let aggregates: Vec<Aggregate> = (keys.len()..3).map(|_| self.aggregate(scope, alias, "")).collect();
-        let mut items: Vec<&str> = keys.iter().map(|&key| names[key].as_str()).collect();
-        items.extend(aggregates.iter().map(|aggregate| aggregate.sql.as_str()));
-        let (having, least_rows) = if self.scene.one_in(5) { (" HAVING count(*) >= 2", 2) } else { ("", 0) };
-        let sql = format!("SELECT {} FROM {} {clause}{having}", items.join(", "), input.sql);
-        Relation::new(sql, move |bindings| {
+        let used: Vec<usize> = (0..2).filter(|&key: &usize| sets.iter().any(|set| set[key])).collect();
+        // Only their positions can tell two equal keys apart.
+        let is_by_position = used.len() == 2 && self.scene.one_in(4);
+        let first = self.place();
+        let second = (first + usize::from(!is_by_position) + self.scene.below(2)) % 3;
+        let keys = [first, second].map(|place| self.computed(&[], column(alias, place)));
+        let names = if is_by_position { ["1", "2"] } else { keys.each_ref().map(|key| key.sql.as_str()) };
+        let mut clauses = clause.replace('@', names[0]).replace('#', names[1]);
+
+        let mut items: Vec<String> = used.iter().map(|&key| keys[key].sql.clone()).collect();
+        let shows_set = sets.len() > 1 && !is_by_position && self.scene.one_in(4);
+        if shows_set {
+            items.push(self.domain.encode.replace('@', &format!("grouping({})", items.join(", "))));
+        }
+        let aggregates: Vec<Aggregate> = (items.len()..3).map(|_| self.aggregate(scope, alias, "")).collect();
+        items.extend(aggregates.iter().map(|aggregate| aggregate.sql.clone()));
+        let having = self.scene.one_in(5).then(|| {
+            let aggregate = self.aggregate(scope, alias, "");
+            let bound = self.operand(scope);
+            let (template, compare) = self.scene.choose(&COMPARISONS);
+            clauses = format!("{clauses} HAVING {}", template.replace('@', &aggregate.sql).replace('#', &bound.sql));
+            move |rows: &[Row], bindings: &mut Bindings| compare(aggregate.of(rows, bindings), bound.value(bindings))
+        });
+        Relation::new(format!("SELECT {} FROM {} {clauses}", items.join(", "), input.sql), move |bindings| {
             let rows = input.rows(bindings);
             let mut result = Vec::new();
             for set in sets {
                 let mut groups: BTreeMap<Vec<Value>, Vec<Row>> = BTreeMap::new();
                 if !set.contains(&true) {
-                    groups.insert(vec![None; keys.len()], Vec::new());
+                    groups.insert(vec![None; used.len()], Vec::new());
                 }
-                for row in &rows {
-                    let values = keys.iter().map(|&key| if set[key] { row[places[key]] } else { None });
-                    groups.entry(values.collect()).or_default().push(*row);
+                for &row in &rows {
+                    let values =
+                        used.iter().map(|&key| keys[key].value(bindings.bind(alias, row)).filter(|_| set[key]));
+                    groups.entry(values.collect()).or_default().push(row);
                 }
                 for (mut values, members) in groups {
+                    if shows_set {
+                        values.push(Some(used.iter().fold(0, |bits, &key| 2 * bits + i64::from(!set[key]))));
+                    }
                     values.extend(aggregates.iter().map(|aggregate| aggregate.of(&members, bindings)));
-                    if members.len() >= least_rows {
+                    if having.as_ref().is_none_or(|having| having(&members, bindings) == Some(1)) {
                         result.push([values[0], values[1], values[2]]);
                     }
                 }

@@ -1,6 +1,7 @@
 //! Chains of inner, outer and lateral joins.
 
-use super::expressions::{AND, binary};
+use super::conditions::{AND, always};
+use super::expressions::binary;
 use super::tree::{Alias, Bindings, Expression, Generator, Relation, within};
 use crate::systems::sessions::dialogues::rows::Row;
 
@@ -75,7 +76,7 @@ impl Generator<'_> {
         let (first, input) = self.source(scope);
         let mut aliases = vec![first];
         let mut joins = Vec::new();
-        for _ in 0..self.scene.choose(&[1, 1, 1, 1, 2, 2, 3]) {
+        for _ in 0..self.scene.choose(&[1, 1, 1, 1, 1, 2, 2, 3]) {
             let join = self.join(scope, &aliases);
             aliases.push(join.alias);
             joins.push(join);
@@ -105,7 +106,7 @@ impl Generator<'_> {
 
     fn join(&mut self, scope: &[Alias], left: &[Alias]) -> Join {
         let (kind, keeps_left, keeps_right) = self.scene.choose(&KINDS);
-        let is_lateral = !keeps_right && self.operators_left > 0 && self.scene.one_in(2);
+        let is_lateral = !keeps_right && self.scene.one_in(5);
         let with_left = [scope, left].concat();
         let (alias, right) = if is_lateral { self.derived(&with_left) } else { self.source(scope) };
         let inner = within(&with_left, alias);
@@ -116,7 +117,7 @@ impl Generator<'_> {
             4..7 => binary(AND, self.equality(partner, alias), self.condition(&inner, either)),
             7 => binary(AND, self.equality(partner, alias), self.equality(alias, left[0])),
             8 => self.condition(&inner, either),
-            _ => Expression::new("true".into(), |_| Some(1)),
+            _ => always(),
         };
         let sql = format!("{kind} {}{} ON {}", if is_lateral { "LATERAL " } else { "" }, right.sql, on.sql);
         Join { sql, left: left.to_vec(), alias, right, on, keeps_left, keeps_right, is_lateral }

@@ -1,114 +1,174 @@
 //! Random trees of relational operators, each run with several plans, batch sizes and memory limits.
 //!
 //! Every relation has the columns `a`, `b` and `c`, so any operator fits on any other. Any expression can read the rows of
-//! the queries around it, so any operator may have to run again for each outer row. Unlike those of `queries`, the tables
-//! are large enough for several batches, and for a spill that begins midway.
+//! the queries around it, so any operator may have to run again for each outer row. Trees are small, because each further
+//! operator can hide the mistake of another.
+//!
+//! Between two runs of a statement, rows, indexes and transactions change, and a second client may run it at an older
+//! snapshot. So cached plans and results must notice what they depend on.
 
+mod conditions;
+mod detours;
+mod domain;
 mod expressions;
 mod groups;
 mod joins;
 mod order;
 mod relations;
+mod statements;
+mod subqueries;
 mod tables;
 mod tree;
 mod tuning;
 mod windows;
 
+use std::rc::Rc;
+
 use engine_postgres::message::{Bind, Frontend};
 
-use self::order::Order;
-use self::tables::Table;
-use self::tree::{Bindings, Generator, PARAMETERS, Relation};
+use self::domain::{Domain, INT4};
+use self::statements::Statement;
+use self::tables::DOCUMENTS;
+use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
 use crate::systems::sessions::client::{Client, bind, execute, parse};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::Scene;
 
-const QUERIES_PER_STEP: usize = 5;
-const RUNS_PER_QUERY: usize = 3;
-const INT4_OID: u32 = 23;
+const STATEMENTS_PER_STEP: usize = 10;
+const RUNS_PER_STATEMENT: usize = 3;
 
-/// What a statement does with the rows of its tree.
-enum Destination {
-    Client,
-    ClientInOrder(Order),
-    /// A table that the tree may read itself. The insert is rolled back.
-    Table,
+const WRITER: usize = 0;
+const READER: usize = 1;
+
+struct Session {
+    client: Client,
+    /// What its transaction sees, if it has one.
+    transaction: Option<Tables>,
+    has_prepared: bool,
+}
+
+struct Dialogue<'s> {
+    scene: &'s mut Scene,
+    domain: &'static Domain,
+    committed: Tables,
+    sessions: [Session; 2],
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    let mut client = scene.connect(&[])?;
-    let mut tables = Vec::new();
-    for number in 0..4 {
-        tables.push(Table::create(scene, &mut client, number)?);
+    scene.database.allow_workers(Box::new(tuning::OneWorker));
+    let mut connect = || {
+        // Both share one thread, so neither may wait for the other.
+        let client = scene.connect(&[("implicit_locks", "off")])?;
+        Ok::<_, Wrong>(Session { client, transaction: None, has_prepared: false })
+    };
+    let mut sessions = [connect()?, connect()?];
+    let domain = Domain::draw(scene);
+    let (tables, sql) = tables::create(scene, domain);
+    sessions[WRITER].client.set_up(&sql)?;
+    let mut dialogue = Dialogue { scene, domain, committed: Rc::new(tables), sessions };
+    for _ in 0..usize::from(steps) * STATEMENTS_PER_STEP {
+        dialogue.try_statement()?;
     }
-    let is_in_transaction = scene.one_in(2);
-    if is_in_transaction {
-        client.set_up("BEGIN")?;
-        for table in &mut tables {
-            table.change(scene, &mut client)?;
-        }
-        client.set_up("SAVEPOINT changed")?;
-    }
-    for _ in 0..usize::from(steps) * QUERIES_PER_STEP {
-        let scope = if scene.one_in(3) { vec![PARAMETERS] } else { Vec::new() };
-        let tree = Generator::new(scene, &tables).relation(&scope);
-        let destination = match scene.below(8) {
-            0 if is_in_transaction => Destination::Table,
-            1 | 2 => Destination::ClientInOrder(Order::total(scene)),
-            _ => Destination::Client,
-        };
-        let sql = match &destination {
-            Destination::Client => tree.sql.clone(),
-            Destination::ClientInOrder(order) => {
-                format!("SELECT * FROM ({}) s1 (a, b, c) ORDER BY {}", tree.sql, order.sql(1))
-            }
-            Destination::Table => {
-                format!("INSERT INTO {} SELECT * FROM ({}) s (a, b, c) RETURNING *", tables[0].name, tree.sql)
-            }
-        };
-        run(scene, &mut client, &sql, &tree, &destination)?;
-    }
-    client.hang_up()
+    dialogue.sessions.into_iter().try_for_each(|session| session.client.hang_up())
 }
 
-/// Prepares a statement once, and runs it with several parameters, settings and knobs.
-fn run(
-    scene: &mut Scene,
-    client: &mut Client,
-    sql: &str,
-    tree: &Relation,
-    destination: &Destination,
-) -> Result<(), Wrong> {
-    for attempt in 0..RUNS_PER_QUERY {
-        let parameters: Row = std::array::from_fn(|_| tables::value(scene, 6));
-        let Some(mut expected) = Bindings::evaluate(tree, parameters) else { break };
-        // An empty result hides most mistakes of the operators below.
-        if expected.is_empty() && !scene.one_in(3) {
-            break;
+impl Dialogue<'_> {
+    fn try_statement(&mut self) -> Result<(), Wrong> {
+        let statement = Generator::new(self.scene, self.domain, &self.committed).statement();
+        for session in &mut self.sessions {
+            session.has_prepared = false;
         }
-        let mut messages = Vec::new();
-        if attempt == 0 {
-            client.set_up("DEALLOCATE ALL")?;
-            messages.push(parse("tree", sql, &[INT4_OID; 3]));
-        } else if !scene.one_in(3) {
-            client.set_up(&tuning::settings(scene))?;
+        let mut parameters = [None; 3];
+        for run in 0..RUNS_PER_STATEMENT {
+            // With the same parameters, the result cache may answer. That is of interest only after a change.
+            let has_changed = run > 0 && self.scene.one_in(6);
+            if has_changed {
+                self.change()?;
+            } else {
+                parameters = std::array::from_fn(|_| tables::value(self.scene, 6));
+            }
+            let number = if has_changed && !statement.writes && self.scene.one_in(3) { READER } else { WRITER };
+            let session = &mut self.sessions[number];
+            let tables = session.transaction.as_ref().unwrap_or(&self.committed);
+            let Some(expected) = Evaluation::of(&statement.tree, tables, parameters) else { break };
+            // An empty result or an error hides most mistakes of the operators below.
+            if run == 0 && (expected.rows.is_empty() || expected.has_surplus_row) && !self.scene.one_in(4) {
+                break;
+            }
+            if run > 0 && !has_changed && self.scene.one_in(2) {
+                session.client.set_up(&tuning::settings(self.scene))?;
+            }
+            self.run(number, &statement, parameters, expected)?;
         }
-        let params = parameters.iter().map(|value| value.map(|number| number.to_string().into())).collect();
-        messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
-        let knobs = tuning::knobs(scene);
-        let mut answer = outcome(&tuning::with_knobs(&knobs, || client.ask(&messages)));
-        if let Destination::ClientInOrder(order) = destination {
-            order.sort(&mut expected);
-        } else {
-            expected.sort_unstable();
-            answer = answer.map(sorted);
-        }
-        client
-            .check(answer.as_ref() == Ok(&expected), || format!("{expected:?} from {sql} with the knobs {knobs:?}"))?;
-        if matches!(destination, Destination::Table) {
-            client.set_up("ROLLBACK TO changed")?;
+        Ok(())
+    }
+
+    /// Changes rows or an index, or begins or ends a transaction.
+    fn change(&mut self) -> Result<(), Wrong> {
+        let [writer, reader] = &mut self.sessions;
+        let table = self.scene.below(DOCUMENTS);
+        match self.scene.below(16) {
+            0 if reader.transaction.is_none() => {
+                reader.transaction = Some(Rc::clone(&self.committed));
+                let name = &self.committed[table].name;
+                reader.client.set_up(&format!("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM {name}"))
+            }
+            0..2 if reader.transaction.take().is_some() => reader.client.set_up("COMMIT"),
+            2 if writer.transaction.is_none() => {
+                writer.transaction = Some(Rc::clone(&self.committed));
+                writer.client.set_up("BEGIN")
+            }
+            2 if writer.transaction.take().is_some() => writer.client.set_up("ROLLBACK"),
+            3 if let Some(tables) = writer.transaction.take() => {
+                self.committed = tables;
+                writer.client.set_up("COMMIT")
+            }
+            4..7 if reader.transaction.is_none() && writer.transaction.is_none() => {
+                writer.client.set_up(&self.committed[table].tune(self.scene))
+            }
+            _ => {
+                let tables = Rc::make_mut(writer.transaction.as_mut().unwrap_or(&mut self.committed));
+                writer.client.set_up(&tables[table].change(self.scene))
+            }
         }
     }
-    Ok(())
+
+    fn run(
+        &mut self,
+        number: usize,
+        statement: &Statement,
+        parameters: Row,
+        expected: Evaluation,
+    ) -> Result<(), Wrong> {
+        let Session { client, transaction, has_prepared } = &mut self.sessions[number];
+        let sql = &statement.tree.sql;
+        let mut messages = Vec::new();
+        if !std::mem::replace(has_prepared, true) {
+            client.set_up("DEALLOCATE ALL")?;
+            let [a, b, c] = [(); 3].map(|()| self.scene.choose(self.domain.types).1);
+            messages.push(parse("tree", sql, &[a, b, c, INT4.1]));
+        }
+        let trigger = expected.draw_trigger(self.scene);
+        let texts = parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
+        let params = texts.map(|text| text.map(Into::into)).collect();
+        messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
+
+        let errors = expected.legal_errors(trigger);
+        let is_undone = statement.writes || !errors.is_empty();
+        if is_undone {
+            client.set_up(if transaction.is_some() { "SAVEPOINT run" } else { "BEGIN" })?;
+        }
+        let knobs = tuning::knobs(self.scene);
+        let expected = sorted(expected.rows);
+        let is_right = match outcome(&tuning::with_knobs(&knobs, || client.ask(&messages))) {
+            Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == expected,
+            Err(state) => errors.contains(&state.as_str()),
+        };
+        client.check(is_right, || format!("{expected:?} from {sql} with the knobs {knobs:?}"))?;
+        if is_undone {
+            client.set_up(if transaction.is_some() { "ROLLBACK TO run; RELEASE run" } else { "ROLLBACK" })?;
+        }
+        Ok(())
+    }
 }

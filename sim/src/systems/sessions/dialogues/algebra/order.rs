@@ -11,6 +11,8 @@ pub struct Key {
     place: usize,
     descends: bool,
     nulls_first: bool,
+    /// An expression of the column `@` that has the same order.
+    pub template: &'static str,
 }
 
 impl Key {
@@ -24,11 +26,16 @@ impl Key {
         }
     }
 
+    fn sql(self, alias: Alias) -> String {
+        column(alias, self.place).within(self.template).sql
+    }
+
     pub fn is_null(self, row: &Row) -> bool {
         row[self.place].is_none()
     }
 }
 
+#[derive(Clone)]
 pub struct Order(pub Vec<Key>);
 
 impl Order {
@@ -39,7 +46,8 @@ impl Order {
         places.swap(1, 1 + scene.below(2));
         let keys = places.map(|place| {
             let descends = scene.one_in(3);
-            Key { place, descends, nulls_first: descends != scene.one_in(5) }
+            let template = if scene.one_in(8) { "greatest(@, @)" } else { "@" };
+            Key { place, descends, nulls_first: descends != scene.one_in(5), template }
         });
         Self(keys.into())
     }
@@ -49,14 +57,14 @@ impl Order {
     }
 
     pub fn columns(&self, alias: Alias) -> String {
-        self.0.iter().map(|key| column(alias, key.place).sql).collect::<Vec<_>>().join(", ")
+        self.0.iter().map(|key| key.sql(alias)).collect::<Vec<_>>().join(", ")
     }
 
     pub fn sql(&self, alias: Alias) -> String {
         let keys = self.0.iter().map(|key| {
             let direction = if key.descends { "DESC" } else { "ASC" };
             let nulls = if key.nulls_first { "FIRST" } else { "LAST" };
-            format!("{} {direction} NULLS {nulls}", column(alias, key.place).sql)
+            format!("{} {direction} NULLS {nulls}", key.sql(alias))
         });
         keys.collect::<Vec<_>>().join(", ")
     }
@@ -81,13 +89,16 @@ impl Generator<'_> {
         let order = Order::total(self.scene).prefix(self.scene.choose(&[1, 2, 3, 3]));
         let places: [usize; 3] = std::array::from_fn(|item| order.0[item % order.0.len()].place);
         let items = places.map(|place| column(alias, place).sql).join(", ");
-        let limit: usize = self.scene.choose(&[0, 1, 2, 3, 7, 16, 40, 1000]);
-        let offset: usize = self.scene.choose(&[0, 0, 0, 1, 3, 17]);
-        let sql =
-            format!("SELECT {items} FROM {} ORDER BY {} LIMIT {limit} OFFSET {offset}", input.sql, order.sql(alias));
+        let limit = self.count(scope, &[0, 1, 1, 2, 3, 3, 5, 7, 16, 1000]);
+        let offset = self.count(scope, &[0, 0, 0, 0, 1, 3, 9]);
+        let clauses = format!("LIMIT {} OFFSET {}", limit.sql, offset.sql);
+        let clauses = clauses.trim_end_matches(" OFFSET 0");
+        let sql = format!("SELECT {items} FROM {} ORDER BY {} {clauses}", input.sql, order.sql(alias));
         Relation::new(sql, move |bindings| {
             let mut rows = input.rows(bindings);
             order.sort(&mut rows);
+            let limit = limit.value(bindings).map_or(usize::MAX, |limit| limit as usize);
+            let offset = offset.value(bindings).unwrap_or(0) as usize;
             rows.iter().skip(offset).take(limit).map(|row| places.map(|place| row[place])).collect()
         })
     }

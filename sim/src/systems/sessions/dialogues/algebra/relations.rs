@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::expressions::{AND, binary};
-use super::tree::{Alias, Generator, Relation, within};
+use super::conditions::{AND, LESS, always};
+use super::expressions::{ADD, binary, list};
+use super::tables::DOCUMENTS;
+use super::tree::{Alias, Generator, Node, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::Row;
 
 /// With how often the result has a row, by how often each side has it.
@@ -18,6 +20,12 @@ const SET_OPERATIONS: [SetOperation; 6] = [
     ("EXCEPT ALL", usize::saturating_sub),
 ];
 
+pub fn projected(items: Node<Row>, alias: Alias, input: Relation) -> Relation {
+    Relation::new(format!("SELECT {} FROM {}", items.sql, input.sql), move |bindings| {
+        input.rows(bindings).into_iter().map(|row| items.value(bindings.bind(alias, row))).collect()
+    })
+}
+
 impl Generator<'_> {
     /// A whole query.
     pub fn relation(&mut self, scope: &[Alias]) -> Relation {
@@ -25,16 +33,20 @@ impl Generator<'_> {
             return self.select(scope);
         }
         self.operators_left -= 1;
-        match self.scene.below(26) {
-            0..7 => self.joins(scope),
-            7..10 => self.group(scope),
-            10..13 => self.set_operation(scope),
-            13 | 14 => self.window(scope),
-            15 | 16 => self.limit(scope),
-            17 => self.limit_with_ties(scope),
-            18 => self.distinct_on(scope),
-            19 | 20 => self.with(scope),
-            21 => self.recursive(scope),
+        match self.scene.below(48) {
+            0..11 => self.joins(scope),
+            11..17 => self.group(scope),
+            17..20 => self.set_operation(scope),
+            20..23 => self.window(scope),
+            23..27 => self.limit(scope),
+            27 => self.limit_with_ties(scope),
+            28 => self.distinct_on(scope),
+            29..32 => self.with(scope),
+            32..34 => self.recursive(scope),
+            34..37 => self.semijoin(scope),
+            37 => self.select_subquery(scope),
+            38..43 if scope.len() < 2 => self.repetition(scope),
+            43 => self.detour(scope),
             _ => self.select(scope),
         }
     }
@@ -46,27 +58,30 @@ impl Generator<'_> {
         (alias, query.spelled(format!("({}) s{alias} (a, b, c)", query.sql)))
     }
 
+    pub fn table(&mut self, number: usize) -> (Alias, Relation) {
+        let alias = self.alias();
+        let sql = format!("{} s{alias}", self.tables[number].name);
+        (alias, Relation::new(sql, move |bindings| bindings.tables[number].rows.clone()))
+    }
+
     /// Any item of FROM.
     pub fn source(&mut self, scope: &[Alias]) -> (Alias, Relation) {
-        if self.operators_left > 0 && self.scene.below(5) < 3 {
+        if self.operators_left > 0 && self.scene.below(5) < 3 || self.scene.one_in(12) {
             return self.derived(scope);
         }
-        let alias = self.alias();
-        let source = if !self.common.is_empty() && !self.scene.one_in(3) {
+        if !self.common.is_empty() && !self.scene.one_in(4) {
+            let alias = self.alias();
             let name = self.scene.choose(&self.common);
-            Relation::new(format!("w{name} s{alias}"), move |bindings| bindings.common[&name].clone())
-        } else if self.scene.one_in(16) {
-            let [a, b, c] = [(); 3].map(|()| self.operand(scope));
-            let sql = format!("(VALUES ({}, {}, 1), (2, 1, {})) s{alias} (a, b, c)", a.sql, b.sql, c.sql);
-            Relation::new(sql, move |bindings| {
-                vec![[a.value(bindings), b.value(bindings), Some(1)], [Some(2), Some(1), c.value(bindings)]]
-            })
-        } else {
-            let table = &self.tables[self.scene.below(self.tables.len())];
-            let rows = table.rows.clone();
-            Relation::new(format!("{} s{alias}", table.name), move |_| rows.clone())
-        };
-        (alias, source)
+            return (alias, Relation::new(format!("w{name} s{alias}"), move |bindings| bindings.common[&name].clone()));
+        }
+        if self.scene.one_in(20) {
+            let alias = self.alias();
+            let [first, second] = [(); 2].map(|()| list([(); 3].map(|()| self.operand(scope))));
+            let sql = format!("(VALUES ({}), ({})) s{alias} (a, b, c)", first.sql, second.sql);
+            return (alias, Relation::new(sql, move |bindings| vec![first.value(bindings), second.value(bindings)]));
+        }
+        let number = self.scene.choose(&[0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2, 2, 3, 3, DOCUMENTS]);
+        self.table(number)
     }
 
     /// An item of FROM, often with a WHERE that ties it to an outer row.
@@ -77,32 +92,24 @@ impl Generator<'_> {
             let outer = self.scene.choose(scope);
             conjuncts.push(self.equality(alias, outer));
         }
-        if self.scene.below(5) < 2 {
+        for _ in 0..self.scene.choose(&[0, 0, 0, 0, 0, 1, 1, 2]) {
+            let own = self.column_of(alias);
+            conjuncts.push(self.key_range(scope, own));
+        }
+        if self.scene.one_in(4) {
             conjuncts.push(self.condition(&within(scope, alias), alias));
         }
-        let Some(filter) = conjuncts.into_iter().reduce(|a, b| binary(AND, a, b)) else { return (alias, input) };
-        let filtered = Relation::new(format!("{} WHERE {}", input.sql, filter.sql), move |bindings| {
-            let mut rows = input.rows(bindings);
-            rows.retain(|row| filter.holds(bindings.bind(alias, *row)));
-            rows
-        });
-        (alias, filtered)
+        (alias, input.filtered(alias, conjuncts))
     }
 
     fn select(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
         let items = self.projection(&within(scope, alias), [alias; 3]);
-        let is_distinct = self.scene.one_in(3);
-        let sql = format!("SELECT {}{} FROM {}", if is_distinct { "DISTINCT " } else { "" }, items.sql, input.sql);
-        Relation::new(sql, move |bindings| {
-            let mut rows: Vec<Row> =
-                input.rows(bindings).into_iter().map(|row| items.value(bindings.bind(alias, row))).collect();
-            if is_distinct {
-                rows.sort_unstable();
-                rows.dedup();
-            }
-            rows
-        })
+        if !self.scene.one_in(3) {
+            return projected(items, alias, input);
+        }
+        let all = projected(items.within("DISTINCT @"), alias, input);
+        Relation::new(all.sql.clone(), move |bindings| BTreeSet::from_iter(all.rows(bindings)).into_iter().collect())
     }
 
     fn set_operation(&mut self, scope: &[Alias]) -> Relation {
@@ -131,19 +138,35 @@ impl Generator<'_> {
         self.readers(scope, name, definition)
     }
 
-    /// Walks from `b` to `c` along the rows of a relation. The column `a` counts the rounds, or UNION ends the cycles.
+    /// Each round joins the rows of the last one with a relation. The column `a` counts the rounds, or UNION ends the cycles.
     fn recursive(&mut self, scope: &[Alias]) -> Relation {
         let name = self.alias();
-        let (_, start) = self.filtered(scope);
+        let cast = format!("(@)::{}", self.domain.widest());
+        let of_start = if self.scene.one_in(2) { scope } else { &[] };
+        let (first, start) = self.filtered(of_start);
+        let items = [self.constant(Some(0)), column(first, 1), column(first, 2)];
+        let start = projected(list(items.map(|item| item.within(&cast))), first, start);
+
         let (edge, edges) = self.source(scope);
-        let (all, step): (&str, i64) = self.scene.choose(&[("ALL", 1), ("", 1), ("", 0)]);
+        let inner = [scope, &[name, edge]].concat();
+        let (all, step) = self.scene.choose(&[("ALL", 1), ("", 1), ("", 0)]);
+        let step = self.constant(Some(step));
+        let items = [self.on_integers(ADD, &column(name, 0), &step), self.operand(&inner), self.number(&inner, edge)];
+        let items = list(items.map(|item| item.within(&cast)));
+        let on = self.equality(name, edge);
+        let further = if self.scene.one_in(2) { self.condition(&inner, edge) } else { always() };
+        let filter = binary(AND, binary(LESS, column(name, 0), self.constant(Some(2))), further);
+        let sides = self.scene.choose(&["# JOIN @", "@ JOIN #"]).replace('#', &format!("w{name} s{name}"));
         let sql = format!(
-            "WITH RECURSIVE w{name} (a, b, c) AS (SELECT 0, b::bigint, c::bigint FROM {} UNION {all} \
-             SELECT r.a + {step}, r.b, s{edge}.c::bigint FROM w{name} r JOIN {} ON r.c = s{edge}.b WHERE r.a < 2)",
-            start.sql, edges.sql
+            "WITH RECURSIVE w{name} (a, b, c) AS ({} UNION {all} SELECT {} FROM {} ON {} WHERE {})",
+            start.sql,
+            items.sql,
+            edges.within(&sides).sql,
+            on.sql,
+            filter.sql
         );
         let definition = Relation::new(sql, move |bindings| {
-            let mut round: Vec<Row> = start.rows(bindings).into_iter().map(|[_, b, c]| [Some(0), b, c]).collect();
+            let mut round = start.rows(bindings);
             let mut seen = BTreeSet::new();
             let mut result = Vec::new();
             loop {
@@ -151,15 +174,16 @@ impl Generator<'_> {
                     round.retain(|row| seen.insert(*row));
                 }
                 let edges = edges.rows(bindings);
+                round.iter().flatten().for_each(|&value| bindings.limit(value));
                 if round.is_empty() || !bindings.spend(round.len() * edges.len()) {
                     return result;
                 }
-                for [a, b, c] in std::mem::take(&mut round) {
-                    result.push([a, b, c]);
-                    if a < Some(2) && c.is_some() {
-                        round.extend(
-                            edges.iter().filter(|edge| edge[1] == c).map(|edge| [a.map(|a| a + step), b, edge[2]]),
-                        );
+                for row in std::mem::take(&mut round) {
+                    result.push(row);
+                    for &partner in &edges {
+                        if on.holds(bindings.bind(name, row).bind(edge, partner)) && filter.holds(bindings) {
+                            round.push(items.value(bindings));
+                        }
                     }
                 }
             }
@@ -170,10 +194,14 @@ impl Generator<'_> {
     /// Completes a WITH clause by a query that may read it any number of times.
     fn readers(&mut self, scope: &[Alias], name: Alias, definition: Relation) -> Relation {
         self.common.push(name);
-        let body = match self.scene.below(4) {
+        let body = match self.scene.below(9) {
             0 => self.joins(scope),
             1 => self.set_operation(scope),
             2 => self.limit(scope),
+            3 => self.semijoin(scope),
+            4 => self.select_subquery(scope),
+            5 => self.repetition(scope),
+            6 => self.with(scope).within("SELECT * FROM (@) n (a, b, c)"),
             _ => self.select(scope),
         };
         self.common.pop();

@@ -1,83 +1,154 @@
-//! Tables with duplicates, NULLs and skew, and with drawn types, keys, indexes and statistics.
+//! Tables with duplicates, NULLs, skew and outliers, and with drawn types, keys, indexes and statistics.
 
-use crate::systems::sessions::client::Client;
-use crate::systems::sessions::dialogues::rows::{Row, Value, tuple};
-use crate::systems::sessions::said::Wrong;
+use super::domain::Domain;
+use crate::systems::sessions::dialogues::rows::{Row, Value};
 use crate::systems::sessions::scene::Scene;
 
-const INDEXES: [&str; 8] = [
+/// The least and the most rows with which each table begins.
+const SIZES: [(usize, usize); 4] = [(10, 30), (25, 70), (0, 16), (2, 5)];
+
+/// The tables before this one can be written. It is a view of JSON documents.
+pub const DOCUMENTS: usize = SIZES.len();
+pub const UNCONSTRAINED: usize = 0;
+pub const SMALLEST: usize = 3;
+
+const INDEXES: [&str; 11] = [
     "(b)",
     "(c DESC)",
     "(b, c)",
     "(c, a DESC)",
     "(b DESC NULLS LAST, a)",
+    "(c, b DESC, a)",
     "(a NULLS FIRST) INCLUDE (b, c)",
     "(b) WHERE c IS NOT NULL",
-    "((b + c))",
+    "(greatest(b, c))",
+    "USING hash (b)",
+    "USING hash (c)",
 ];
 
+/// With whether `a` and `b` can be NULL. Under each of these keys, the values of `a` differ.
+const KEYS: [(&str, [bool; 2]); 6] = [
+    (", PRIMARY KEY (a)", [false, true]),
+    (", PRIMARY KEY (a)", [false, false]),
+    (", PRIMARY KEY (b, a)", [false, false]),
+    (", PRIMARY KEY (a, b)", [false, false]),
+    (", UNIQUE (a)", [true, true]),
+    (", UNIQUE (b, a)", [true, true]),
+];
+
+#[derive(Clone)]
 pub struct Table {
     pub name: String,
     pub rows: Vec<Row>,
+    domain: &'static Domain,
+    has_key: bool,
+    nullable: [bool; 3],
+    spreads: [usize; 3],
+    /// Changes keep the number of rows near this one.
+    size: usize,
 }
 
-/// NULL, or one of `spread` numbers from -1 on. The number 1 is more frequent than the others.
+/// NULL, or one of `spread` numbers from -1 on. The number 1 is more frequent than the others, and a few are far off.
 pub fn value(scene: &mut Scene, spread: usize) -> Value {
-    match scene.below(8) {
-        0 => None,
-        1 => Some(1),
+    match scene.below(64) {
+        0..7 => None,
+        7..14 => Some(1),
+        14 => Some(scene.choose(&[-300, 2000])),
         _ => Some(scene.below(spread) as i64 - 1),
     }
 }
 
-impl Table {
-    /// Table 0 has no constraints, so it takes any rows.
-    pub fn create(scene: &mut Scene, client: &mut Client, number: usize) -> Result<Self, Wrong> {
-        let name = format!("relation{}_{number}", scene.id);
-        let keys = ["", ", PRIMARY KEY (a)", ", PRIMARY KEY (a)", ", PRIMARY KEY (b, a)", ", UNIQUE (a)"];
-        let key = if number == 0 { "" } else { scene.choose(&keys) };
-        let requires_b = key == keys[3] || (number > 0 && scene.one_in(3));
-        let [a, b, c] = [(); 3].map(|()| scene.choose(&["int", "int", "int", "int", "bigint", "bigint", "numeric"]));
-        let required = if requires_b { " NOT NULL" } else { "" };
-        client.set_up(&format!("CREATE TABLE {name} (a {a}, b {b}{required}, c {c}{key})"))?;
+/// The tables of a dialogue, and the statements that make them, its sequence and its function.
+pub fn create(scene: &mut Scene, domain: &'static Domain) -> (Vec<Table>, String) {
+    let mut sql = Vec::new();
+    let mut tables: Vec<Table> = (0..DOCUMENTS).map(|number| Table::create(scene, domain, number, &mut sql)).collect();
+    let (id, widest) = (scene.id, domain.widest());
+    sql.push(format!(
+        "CREATE TABLE documents{id} AS SELECT a, jsonb_build_object('b', b, 'c', c) AS j FROM {}; \
+         CREATE VIEW members{id} AS SELECT a, (j ->> 'b')::{widest} AS b, (j ->> 'c')::{widest} AS c FROM documents{id}; \
+         CREATE SEQUENCE serial{id} CACHE 10000; \
+         CREATE FUNCTION look_up{id}({widest}) RETURNS {widest} STABLE LANGUAGE sql \
+         AS 'SELECT max(b)::{widest} FROM {} WHERE c <= $1'",
+        tables[UNCONSTRAINED].name, tables[SMALLEST].name
+    ));
+    tables.push(Table { name: format!("members{id}"), ..tables[UNCONSTRAINED].clone() });
+    (tables, sql.join("; "))
+}
 
-        let spreads: [usize; 3] = std::array::from_fn(|_| scene.choose(&[3, 6, 12, 50]));
-        let mut rows = Vec::new();
-        for serial in 0..scene.below([40, 150, 25, 6][number]) as i64 {
-            let mut row = spreads.map(|spread| value(scene, spread));
-            let keeps_null = key == keys[4] && row[0].is_none();
-            if !key.is_empty() && !keeps_null {
-                row[0] = Some(serial);
+impl Table {
+    fn create(scene: &mut Scene, domain: &'static Domain, number: usize, sql: &mut Vec<String>) -> Self {
+        let name = format!("relation{}_{number}", scene.id);
+        let has_key = number != UNCONSTRAINED && !scene.one_in(5);
+        let (key, nullable) = if has_key { scene.choose(&KEYS) } else { ("", [true; 2]) };
+        let (least, most) = SIZES[number];
+        let mut table = Self {
+            name: name.clone(),
+            rows: Vec::new(),
+            domain,
+            has_key,
+            nullable: [nullable[0], nullable[1], !scene.one_in(3)],
+            spreads: std::array::from_fn(|_| scene.choose(&[3, 6, 6, 12, most])),
+            size: least + scene.below(most - least + 1),
+        };
+        let [a, b, c] = [(); 3].map(|()| scene.choose(domain.types).0);
+        let required = if nullable[1] { "" } else { " NOT NULL" };
+        sql.push(format!("CREATE TABLE {name} (a {a}, b {b}{required}, c {c}{key})"));
+        if scene.one_in(4) {
+            // The first rows then store a column that is gone, and lack the one that has replaced it.
+            sql.extend(table.insert(scene, table.size / 3));
+            let default = value(scene, 6);
+            let literal = domain.literal(scene, default);
+            sql.push(format!("ALTER TABLE {name} DROP c; ALTER TABLE {name} ADD c {c} DEFAULT {literal}"));
+            for row in &mut table.rows {
+                row[2] = default;
             }
-            if requires_b {
-                row[1] = row[1].or(Some(1));
-            }
-            rows.push(row);
         }
-        if !rows.is_empty() {
-            let tuples: Vec<String> = rows.iter().map(tuple).collect();
-            client.set_up(&format!("INSERT INTO {name} VALUES {}", tuples.join(", ")))?;
+        sql.extend(table.insert(scene, table.size - table.rows.len()));
+        for _ in 0..scene.below(4) {
+            sql.push(table.tune(scene));
         }
-        for _ in 0..scene.below(3) {
-            client.set_up(&format!("CREATE INDEX ON {name} {}", scene.choose(&INDEXES)))?;
-        }
-        if scene.one_in(2) {
-            client.set_up(&format!("ANALYZE {name}"))?;
-        }
-        Ok(Self { name, rows })
+        table
     }
 
-    /// Deletes and updates some rows, so that scans must merge the transaction's writes with stored rows.
-    pub fn change(&mut self, scene: &mut Scene, client: &mut Client) -> Result<(), Wrong> {
-        let deleted = scene.below(5) as i64;
-        client.set_up(&format!("DELETE FROM {} WHERE a % 5 = {deleted}", self.name))?;
-        self.rows.retain(|row| row[0].is_none_or(|a| a % 5 != deleted));
-
-        let updated = scene.below(3) as i64;
-        client.set_up(&format!("UPDATE {} SET b = b + 1, c = b WHERE c % 3 = {updated}", self.name))?;
-        for row in self.rows.iter_mut().filter(|row| row[2].is_some_and(|c| c % 3 == updated)) {
-            *row = [row[0], row[1].map(|b| b + 1), row[1]];
+    fn insert(&mut self, scene: &mut Scene, count: usize) -> Option<String> {
+        let mut tuples = Vec::new();
+        for _ in 0..count {
+            let mut row: Row =
+                std::array::from_fn(|at| value(scene, self.spreads[at]).or((!self.nullable[at]).then_some(0)));
+            while self.has_key && row[0].is_some() && self.rows.iter().any(|other| other[0] == row[0]) {
+                row[0] = row[0].map(|a| a + 1);
+            }
+            tuples.push(format!("({})", row.map(|value| self.domain.literal(scene, value)).join(", ")));
+            self.rows.push(row);
         }
-        Ok(())
+        (count > 0).then(|| format!("INSERT INTO {} VALUES {}", self.name, tuples.join(", ")))
+    }
+
+    /// Statements that renew the statistics or replace an index.
+    pub fn tune(&self, scene: &mut Scene) -> String {
+        let name = &self.name;
+        if scene.one_in(4) {
+            return format!("ANALYZE {name}");
+        }
+        let index = format!("{name}_{}", scene.below(3));
+        format!("DROP INDEX IF EXISTS {index}; CREATE INDEX {index} ON {name} {}", scene.choose(&INDEXES))
+    }
+
+    /// Inserts, deletes or updates some rows, and returns the statement for that.
+    pub fn change(&mut self, scene: &mut Scene) -> String {
+        if let Some(sql) = self.insert(scene, self.size - self.rows.len()) {
+            return sql;
+        }
+        let remainder = scene.below(3) as i64;
+        let is_chosen = |row: &Row| row[0].is_some_and(|a| a % 3 == remainder);
+        let condition = format!("{} % 3 = {remainder}", self.domain.decode.replace('@', "a"));
+        if scene.one_in(2) {
+            self.rows.retain(|row| !is_chosen(row));
+            return format!("DELETE FROM {} WHERE {condition}", self.name);
+        }
+        for row in self.rows.iter_mut().filter(|row| is_chosen(row)) {
+            *row = [row[0], row[2].or(row[1]), row[1]];
+        }
+        format!("UPDATE {} SET b = coalesce(c, b), c = b WHERE {condition}", self.name)
     }
 }

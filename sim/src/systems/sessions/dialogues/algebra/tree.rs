@@ -1,8 +1,9 @@
 //! The nodes of a query. Each has its SQL, and a function that evaluates it naively.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::domain::Domain;
 use super::tables::Table;
 use crate::systems::sessions::dialogues::rows::{Row, Value};
 use crate::systems::sessions::scene::Scene;
@@ -14,14 +15,22 @@ pub type Alias = usize;
 pub const PARAMETERS: Alias = 0;
 
 /// The most work of a query, in pairs of rows that are compared. A query that needs more is not sent.
-const MAX_WORK: usize = 60_000;
+const MAX_WORK: usize = 30_000;
 const WORK_PER_ROW: usize = 15;
 const WORK_PER_RUN: usize = 60;
-const MAX_RESULT_ROWS: usize = 400;
+pub const WORK_PER_CALL: usize = 200;
+const MAX_RESULT_ROWS: usize = 200;
 
-/// Sums of sums stay far from an overflow.
-const MAX_VALUE: i64 = 1_000_000;
+/// Each domain has room for several times as much.
+const MAX_VALUE: i64 = 50_000;
 
+const DIVISION_BY_ZERO: &str = "22012";
+const CARDINALITY_VIOLATION: &str = "21000";
+
+/// What one snapshot sees.
+pub type Tables = Rc<Vec<Table>>;
+
+#[derive(Clone)]
 pub struct Node<T> {
     pub sql: String,
     compute: Compute<T>,
@@ -39,6 +48,11 @@ impl<T> Node<T> {
     /// The same result, written another way.
     pub fn spelled(&self, sql: String) -> Self {
         Self { sql, compute: Rc::clone(&self.compute) }
+    }
+
+    /// The same result, from SQL that has this node in place of `@`.
+    pub fn within(&self, template: &str) -> Self {
+        self.spelled(template.replace('@', &self.sql))
     }
 
     pub fn value(&self, bindings: &mut Bindings) -> T {
@@ -59,27 +73,86 @@ impl Relation {
             return Vec::new();
         }
         let rows = self.value(bindings);
-        let may_overflow = rows.iter().flatten().flatten().any(|number| number.abs() > MAX_VALUE);
-        let work = if may_overflow { MAX_WORK } else { rows.len() * WORK_PER_ROW };
-        if bindings.spend(work) { rows } else { Vec::new() }
+        for &value in rows.as_flattened() {
+            bindings.limit(value);
+        }
+        if bindings.spend(rows.len() * WORK_PER_ROW) { rows } else { Vec::new() }
+    }
+
+    /// Adds WHERE. Each conjunct keeps the rows that it rejects from the traps of the later ones.
+    pub fn filtered(self, alias: Alias, conjuncts: Vec<Expression>) -> Self {
+        if conjuncts.is_empty() {
+            return self;
+        }
+        let texts: Vec<&str> = conjuncts.iter().map(|conjunct| conjunct.sql.as_str()).collect();
+        Self::new(format!("{} WHERE {}", self.sql, texts.join(" AND ")), move |bindings| {
+            let mut rows = self.rows(bindings);
+            rows.retain(|row| conjuncts.iter().all(|conjunct| conjunct.holds(bindings.bind(alias, *row))));
+            rows
+        })
     }
 }
 
-/// What the names in a query stand for at one moment of its evaluation.
+/// The model's result of a query.
+///
+/// A *trap* is an expression that divides by zero if its operand equals the *trigger*, which is the parameter `$4`. The
+/// optimizer promises to evaluate such an expression for no other rows than the naive plan does. So a query must succeed
+/// if the trigger has reached no trap here. Otherwise it may fail, but must not return other rows.
+pub struct Evaluation {
+    pub rows: Vec<Row>,
+    trapped: BTreeSet<i64>,
+    pub has_surplus_row: bool,
+}
+
+impl Evaluation {
+    /// `None` if the query is too costly.
+    pub fn of(query: &Relation, tables: &Tables, parameters: Row) -> Option<Self> {
+        let mut bindings = Bindings { rows: vec![parameters], tables: Rc::clone(tables), ..Bindings::default() };
+        let rows = query.rows(&mut bindings);
+        let Bindings { trapped, has_surplus_row, work, .. } = bindings;
+        (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self { rows, trapped, has_surplus_row })
+    }
+
+    /// Mostly a frequent value that the query keeps away from its traps.
+    pub fn draw_trigger(&self, scene: &mut Scene) -> i64 {
+        if self.trapped.is_empty() {
+            return 1;
+        }
+        let mut trigger = scene.below(4) as i64 - 1;
+        let may_fail = scene.one_in(3);
+        while !may_fail && self.trapped.contains(&trigger) {
+            trigger += 1;
+        }
+        trigger
+    }
+
+    pub fn legal_errors(&self, trigger: i64) -> Vec<&'static str> {
+        let of_trap = self.trapped.contains(&trigger).then_some(DIVISION_BY_ZERO);
+        of_trap.into_iter().chain(self.has_surplus_row.then_some(CARDINALITY_VIOLATION)).collect()
+    }
+}
+
+/// What the names in a query stand for at one moment of its evaluation, and what it has met so far.
+#[derive(Default)]
 pub struct Bindings {
     /// The current row of each alias.
     pub rows: Vec<Row>,
+    pub tables: Tables,
     /// The rows of common table expressions.
     pub common: BTreeMap<Alias, Vec<Row>>,
+    /// The operands of traps.
+    pub trapped: BTreeSet<i64>,
+    /// Whether a scalar subquery has had more than one row.
+    pub has_surplus_row: bool,
     work: usize,
 }
 
 impl Bindings {
-    /// `None` if the query is too costly.
-    pub fn evaluate(query: &Relation, parameters: Row) -> Option<Vec<Row>> {
-        let mut bindings = Self { rows: vec![parameters], common: BTreeMap::new(), work: 0 };
-        let rows = query.rows(&mut bindings);
-        (bindings.work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(rows)
+    /// Gives the query up if a value is too large.
+    pub fn limit(&mut self, value: Value) {
+        if value.is_some_and(|number| number.abs() > MAX_VALUE) {
+            self.spend(MAX_WORK);
+        }
     }
 
     pub fn bind(&mut self, alias: Alias, row: Row) -> &mut Self {
@@ -100,17 +173,32 @@ impl Bindings {
 /// Draws one query. The `scope` of its methods lists the aliases that a node may read, the innermost last.
 pub struct Generator<'s> {
     pub scene: &'s mut Scene,
+    pub domain: &'static Domain,
     pub tables: &'s [Table],
     /// The common table expressions that are visible.
     pub common: Vec<Alias>,
     pub operators_left: usize,
+    pub traps_left: usize,
+    /// One value in so many is more than a column. Most rewrites need bare columns, and bytecode needs expressions.
+    pub computing_odds: usize,
+    /// A column that is read more often than the others, so that conditions and keys meet on it.
+    pub favourite_place: usize,
     last_alias: Alias,
 }
 
 impl<'s> Generator<'s> {
-    pub fn new(scene: &'s mut Scene, tables: &'s [Table]) -> Self {
-        let operators_left = 2 + scene.below(5);
-        Self { scene, tables, common: Vec::new(), operators_left, last_alias: PARAMETERS }
+    pub fn new(scene: &'s mut Scene, domain: &'static Domain, tables: &'s [Table]) -> Self {
+        Self {
+            operators_left: scene.choose(&[1, 1, 2, 2, 2, 3, 3, 4, 5]),
+            traps_left: scene.choose(&[0, 0, 0, 0, 1, 2]),
+            computing_odds: scene.choose(&[2, 6, 30]),
+            favourite_place: scene.below(3),
+            scene,
+            domain,
+            tables,
+            common: Vec::new(),
+            last_alias: PARAMETERS,
+        }
     }
 
     pub fn alias(&mut self) -> Alias {

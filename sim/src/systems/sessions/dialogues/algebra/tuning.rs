@@ -1,69 +1,84 @@
 //! The settings and knobs that change how a query runs, and never its result.
 
+use engine::workers::{Work, Workers};
+
 use crate::systems::sessions::scene::Scene;
 
 /// Each is off once in so many draws.
-const SETTINGS: [(&str, usize); 11] = [
-    ("bytecode", 4),
+const SETTINGS: [(&str, usize); 10] = [
+    ("bytecode", 8),
     ("enable_hashagg", 3),
-    ("enable_hashjoin", 3),
+    ("enable_hashjoin", 4),
     ("enable_indexonlyscan", 4),
     ("enable_indexscan", 4),
     ("enable_mergejoin", 3),
     ("enable_nestloop", 2),
     ("enable_seqscan", 2),
     ("enable_sort", 3),
-    ("learned_estimates", 2),
     ("optimizer", 12),
 ];
 
+const UNLIMITED: usize = 1 << 30;
+
 /// The values suit inputs of tens of rows.
-const KNOBS: [(&str, &[usize]); 15] = [
-    ("bytecode.min_rows", &[1, 2, 8]),
-    ("executor.batch", &[1, 2, 3, 7, 16, 64]),
-    ("hash_join.partitions", &[2, 3, 5]),
-    ("join.kept", &[0, 300, 3000]),
+const KNOBS: [(&str, &[usize]); 19] = [
+    ("bytecode.min_rows", &[1, 1, 2, 3, 8, 32]),
+    ("executor.batch", &[1, 2, 3, 4, 7, 16, 24, 512]),
+    ("executor.batch_texts", &[100, UNLIMITED, UNLIMITED]),
+    ("hash_join.partitions", &[2, 2, 3, 5]),
+    ("join.kept", &[0, 300, UNLIMITED]),
     ("optimizer.cached_rows", &[1, 2000]),
-    ("optimizer.exhaustive_joins", &[1, 8]),
-    ("optimizer.ranges", &[1, 3, 4096]),
-    ("scan.buffer", &[0, 200, 4000]),
+    ("optimizer.exhaustive_joins", &[1, 8, 8]),
+    ("optimizer.ranges", &[1, 3, 4096, 4096]),
+    ("parallel.first_part", &[60, 150, 400, UNLIMITED, UNLIMITED, UNLIMITED]),
+    ("parallel.part_memory", &[300, 1000, UNLIMITED, UNLIMITED]),
+    ("scan.buffer", &[0, 100, 4000]),
     ("scan.first_batch", &[1, 3, 16]),
     ("sieve.trial", &[1, 8, 256]),
     ("sort.fan_in", &[2, 3, 8]),
-    ("spill.block", &[50, 400, 4000]),
-    ("spill.memory", &[0, 300, 700, 1500, 3000, 6000, 15_000]),
+    ("sort.piece", &[2, 7, UNLIMITED]),
+    ("spill.block", &[50, 400, 4000, 4000]),
+    (
+        "spill.memory",
+        &[0, 200, 400, 700, 1000, 1500, 2500, 5000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED],
+    ),
     ("spool.memory", &[0, 500, 3000]),
-    ("subquery.cache_trial", &[0, 4, 1024]),
+    ("subquery.cache_trial", &[0, 4, 1024, 1024]),
 ];
+
+type Knobs = [(&'static str, usize); KNOBS.len()];
+
+/// Runs all parts of a parallel query, one after the other. The system `servers` interleaves them.
+pub struct OneWorker;
+
+impl<T> Workers<T> for OneWorker {
+    fn run(&self, shared: &T, _: usize, work: Work<'_, T>) {
+        work(shared, &|| {});
+    }
+}
 
 /// Statements that change a few settings.
 pub fn settings(scene: &mut Scene) -> String {
     let statements: [String; 3] = std::array::from_fn(|_| {
+        // An operator whose rows are counted gets no workers and no join filters, so that is mostly off.
+        if scene.one_in(SETTINGS.len()) {
+            return format!("SET learned_estimates = {}", scene.one_in(6));
+        }
         let (name, odds) = scene.choose(&SETTINGS);
-        format!("SET {name} = {}", if scene.one_in(odds) { "off" } else { "on" })
+        format!("SET {name} = {}", !scene.one_in(odds))
     });
     statements.join("; ")
 }
 
-/// Values for most knobs. The others keep those of the scenario.
-pub fn knobs(scene: &mut Scene) -> Vec<(&'static str, usize)> {
-    let mut drawn = Vec::new();
-    for (name, values) in KNOBS {
-        if !scene.one_in(3) {
-            drawn.push((name, scene.choose(values)));
-        }
-    }
-    drawn
+pub fn knobs(scene: &mut Scene) -> Knobs {
+    KNOBS.map(|(name, values)| (name, scene.choose(values)))
 }
 
-pub fn with_knobs<T>(knobs: &[(&str, usize)], work: impl FnOnce() -> T) -> T {
-    let all = engine::knob::all();
-    let mut before = Vec::new();
-    for &(name, value) in knobs {
-        let knob = all.iter().find(|knob| knob.name == name).expect("the engine has the knob");
-        before.push((knob, knob.value.get()));
-        knob.set(value);
-    }
+pub fn with_knobs<T>(knobs: &Knobs, work: impl FnOnce() -> T) -> T {
+    let before = knobs.map(|(name, value)| {
+        let knob = engine::knob::KNOBS.iter().find(|knob| knob.name == name).expect("the engine has the knob");
+        (knob, knob.value.replace(value))
+    });
     let result = work();
     for (knob, value) in before {
         knob.set(value);

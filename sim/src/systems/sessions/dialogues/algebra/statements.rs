@@ -1,0 +1,92 @@
+//! What a statement does with a tree: it returns the rows, or writes with them. All statements answer with integers.
+
+use super::expressions::{ADD, binary, list};
+use super::order::Order;
+use super::relations::projected;
+use super::tables::{DOCUMENTS, UNCONSTRAINED};
+use super::tree::{Alias, Generator, Node, PARAMETERS, Relation, column, within};
+use crate::systems::sessions::dialogues::rows::Row;
+
+pub struct Statement {
+    pub tree: Relation,
+    pub order: Order,
+    pub writes: bool,
+}
+
+impl Generator<'_> {
+    pub fn statement(&mut self) -> Statement {
+        let scope: &[Alias] = if self.scene.one_in(3) { &[PARAMETERS] } else { &[] };
+        let mut order = Order(Vec::new());
+        if self.scene.one_in(14) {
+            return Statement { tree: self.write(scope), order, writes: true };
+        }
+        let (alias, input) = self.derived(scope);
+        let mut tree = input.within(&format!("SELECT {} FROM @", self.integers(alias).sql));
+        if self.scene.one_in(3) {
+            order = Order::total(self.scene).prefix(1 + self.scene.below(3));
+            tree = tree.within(&format!("@ ORDER BY {}", order.sql(alias)));
+        }
+        Statement { tree, order, writes: false }
+    }
+
+    fn integers(&self, alias: Alias) -> Node<Row> {
+        list([0, 1, 2].map(|place| self.domain.decoded(&column(alias, place))))
+    }
+
+    /// Its subqueries may read the table that it changes, and must not see the changes.
+    fn write(&mut self, scope: &[Alias]) -> Relation {
+        match self.scene.below(8) {
+            0 => self.swap(),
+            1 | 2 => {
+                let (_, source) = self.derived(scope);
+                let alias = self.alias();
+                let target = format!("{} AS s{alias}", self.tables[UNCONSTRAINED].name);
+                source.within(&format!("INSERT INTO {target} SELECT * FROM @ RETURNING {}", self.integers(alias).sql))
+            }
+            _ => self.update_or_delete(scope),
+        }
+    }
+
+    fn update_or_delete(&mut self, scope: &[Alias]) -> Relation {
+        let number = self.scene.below(DOCUMENTS);
+        let (alias, table) = self.table(number);
+        let inner = within(scope, alias);
+        let (head, joining, new) = if self.scene.one_in(3) {
+            (format!("DELETE FROM {}", table.sql), "USING", column(alias, 2))
+        } else {
+            let new = self.number(&inner, alias);
+            (format!("UPDATE {} SET c = {}", table.sql, new.sql), "FROM", new)
+        };
+        let chosen = if self.scene.one_in(2) {
+            table.spelled(head).filtered(alias, vec![self.condition(&inner, alias)])
+        } else {
+            let (other, source) = self.source(scope);
+            let on = self.equality(alias, other);
+            Relation::new(format!("{head} {joining} {} WHERE {}", source.sql, on.sql), move |bindings| {
+                let others = source.rows(bindings);
+                let mut rows = table.rows(bindings);
+                // All pairs are tested, since any of them may reach a trap.
+                rows.retain(|&row| {
+                    bindings.bind(alias, row);
+                    others.iter().filter(|&&partner| on.holds(bindings.bind(other, partner))).count() > 0
+                });
+                rows
+            })
+        };
+        let sql = format!("{} RETURNING {}", chosen.sql, self.integers(alias).sql);
+        projected(list([column(alias, 0), column(alias, 1), new]), alias, chosen).spelled(sql)
+    }
+
+    /// A volatile query decides whether two columns change places. Both values must come from one run of it.
+    fn swap(&mut self) -> Relation {
+        let (alias, table) = self.table(UNCONSTRAINED);
+        let [a, b, c] = [0, 1, 2].map(|place| self.domain.decoded(&column(alias, place)));
+        let items = list([a.clone(), a, binary(ADD, b, c)]);
+        let sql = format!(
+            "UPDATE {} SET (b, c) = (SELECT x, y FROM (VALUES (0, b, c), (1, c, b)) v (n, x, y) \
+             JOIN (SELECT nextval('serial{}') % 2) r (m) ON n = m) RETURNING {}",
+            table.sql, self.scene.id, items.sql
+        );
+        projected(items, alias, table).spelled(sql)
+    }
+}

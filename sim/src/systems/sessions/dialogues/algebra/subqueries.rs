@@ -1,0 +1,98 @@
+//! Subqueries in expressions, and operators that exist to run a query again for each outer row.
+
+use super::conditions::{AND, COMPARISONS, EQUAL, UNEQUAL, always, and, or};
+use super::expressions::{binary, list};
+use super::order::Order;
+use super::relations::projected;
+use super::tables::SMALLEST;
+use super::tree::{Alias, Expression, Generator, Relation, column, within};
+
+/// Stands for a scalar subquery with several rows. A query that succeeds has not needed that value, so any will do.
+const AMBIGUOUS: i64 = 77;
+
+impl Generator<'_> {
+    /// EXISTS, IN, ANY or ALL.
+    pub fn quantified_subquery(&mut self, scope: &[Alias], outer: Alias) -> Expression {
+        self.operators_left = self.operators_left.saturating_sub(1);
+        if self.operators_left > 0 && self.scene.one_in(3) {
+            // No projection hides the joins, groups or LIMIT of this query from the optimizer.
+            let query = self.relation(scope);
+            return Expression::new(format!("EXISTS ({})", query.sql), move |bindings| {
+                Some(i64::from(!query.rows(bindings).is_empty()))
+            });
+        }
+        let (alias, input) = self.filtered(scope);
+        let [a, b] = [(); 2].map(|()| self.column_of(outer));
+        let [x, y] = [(); 2].map(|()| self.column_of(alias));
+        let x = self.computed(scope, x);
+        let query = format!("(SELECT {} FROM {})", x.sql, input.sql);
+        let comparison = self.scene.choose(&COMPARISONS);
+        let quantified = |word: &str| comparison.0.replace('@', &a.sql).replace('#', &format!("{word} {query}"));
+        let (sql, test, needs_all) = match self.scene.below(11) {
+            0..3 => (format!("EXISTS (SELECT FROM {})", input.sql), always(), false),
+            3 | 4 => (format!("{} IN {query}", a.sql), binary(EQUAL, a, x), false),
+            5 | 6 => (format!("{} NOT IN {query}", a.sql), binary(UNEQUAL, a, x), true),
+            7 => (quantified("ANY"), binary(comparison, a, x), false),
+            8 => (quantified("ALL"), binary(comparison, a, x), true),
+            _ => {
+                let sql = format!("({}, {}) IN (SELECT {}, {} FROM {})", a.sql, b.sql, x.sql, y.sql, input.sql);
+                (sql, binary(AND, binary(EQUAL, a, x), binary(EQUAL, b, y)), false)
+            }
+        };
+        Expression::new(sql, move |bindings| {
+            let truths = input.rows(bindings).into_iter().map(|row| test.value(bindings.bind(alias, row)));
+            if needs_all { truths.fold(Some(1), and) } else { truths.fold(Some(0), or) }
+        })
+    }
+
+    pub fn scalar_subquery(&mut self, scope: &[Alias]) -> Expression {
+        self.operators_left = self.operators_left.saturating_sub(1);
+        let (alias, input) = self.filtered(scope);
+        match self.scene.below(8) {
+            0 => Expression::new(format!("(SELECT s{alias}.c FROM {})", input.sql), move |bindings| {
+                let rows = input.rows(bindings);
+                bindings.has_surplus_row |= rows.len() > 1;
+                if rows.len() > 1 { Some(AMBIGUOUS) } else { rows.first()?[2] }
+            }),
+            1 | 2 => {
+                let order = Order::total(self.scene);
+                let query = input.within(&format!("SELECT s{alias}.c FROM @ ORDER BY {}", order.sql(alias)));
+                let sql = query.within(self.scene.choose(&["(@ LIMIT 1)", "(@ LIMIT 1)", "(ARRAY(@))[1]"])).sql;
+                Expression::new(sql, move |bindings| {
+                    input.rows(bindings).into_iter().min_by(|a, b| order.compare(a, b))?[2]
+                })
+            }
+            _ => {
+                let aggregate = self.aggregate(scope, alias, "");
+                Expression::new(format!("(SELECT {} FROM {})", aggregate.sql, input.sql), move |bindings| {
+                    let rows = input.rows(bindings);
+                    aggregate.of(&rows, bindings)
+                })
+            }
+        }
+    }
+
+    /// A filter that the optimizer may turn into a semijoin or an antijoin.
+    pub fn semijoin(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = self.source(scope);
+        let test = self.quantified_subquery(&within(scope, alias), alias);
+        let test = self.maybe_tested(test);
+        input.filtered(alias, vec![test]).within("SELECT * FROM @")
+    }
+
+    pub fn select_subquery(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = if self.scene.one_in(2) { self.table(SMALLEST) } else { self.filtered(scope) };
+        let subquery = self.scalar_subquery(&within(scope, alias));
+        projected(list([column(alias, 0), subquery, column(alias, 2)]), alias, input)
+    }
+
+    /// Any query, for each of a few rows. The result shows all that one run has wrongly kept from another.
+    pub fn repetition(&mut self, scope: &[Alias]) -> Relation {
+        let (outer, few) = self.table(SMALLEST);
+        self.operators_left += 1;
+        let (alias, query) = self.derived(&within(scope, outer));
+        Relation::new(format!("SELECT s{alias}.* FROM {}, LATERAL {}", few.sql, query.sql), move |bindings| {
+            few.rows(bindings).into_iter().flat_map(|row| query.rows(bindings.bind(outer, row))).collect()
+        })
+    }
+}
