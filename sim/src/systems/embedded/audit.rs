@@ -6,7 +6,9 @@ use engine::database::Session;
 use engine::sql::types::Value;
 use engine::sql::{Failure, Output};
 
+use super::Options;
 use super::ledger::{Rows, Snapshot};
+use super::online::Tables;
 use super::run::Store;
 
 pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
@@ -19,16 +21,18 @@ const BY_INDEX: &str =
 /// To sort by the wide column can need temporary files.
 const ITEMS: &str = "SELECT id, length(filler) FROM items ORDER BY filler";
 
-/// Runs the queries between the statements `before` and `after`. With `streams`, the growing tables come row by row.
+/// Runs the queries between the statements `before` and `after`.
 pub(super) fn read(
     session: &mut Session<Store>,
     before: &[&str],
     after: &[&str],
-    streams: bool,
+    options: &Options,
 ) -> Result<Snapshot, Failure> {
-    let statements = [before, &[JOURNAL, ACCOUNTS, BY_INDEX, ITEMS], after].concat();
+    // With locks, an audit could lose a conflict with a schema change.
+    let unlocked: &[&str] = if options.changes_schema { &["SET implicit_locks = off"] } else { &[] };
+    let statements = [unlocked, before, &[JOURNAL, ACCOUNTS, BY_INDEX, ITEMS]].concat();
     let mut tables = Vec::new();
-    if streams {
+    if options.streams {
         for sql in statements {
             match sql {
                 JOURNAL | ITEMS => tables.push(stream(session, sql)?),
@@ -40,7 +44,10 @@ pub(super) fn read(
     }
     let [journal, accounts, accounts_by_index, items]: [Rows; 4] =
         tables.try_into().expect("an audit has four queries");
-    Ok(Snapshot { journal: journal.into_iter().map(|(id, _)| id).collect(), accounts, accounts_by_index, items })
+    let online = if options.changes_schema { Tables::read(session)? } else { Tables::default() };
+    session.execute(&after.join("; "))?;
+    let journal = journal.into_iter().map(|(id, _)| id).collect();
+    Ok(Snapshot { journal, accounts, accounts_by_index, items, online })
 }
 
 /// Runs statements, and returns the rows of each query among them.

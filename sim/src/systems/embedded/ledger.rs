@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::counter;
+use super::online::{Difference, Tables};
 use super::operation::{Change, filler};
 
 /// Compares which transactions a snapshot has.
 const COMMITS: &str = "commits";
 /// Compares the tables with the journal of their snapshot.
-const TABLES: &str = "tables";
+pub(super) const TABLES: &str = "tables";
 pub(super) const CHECKERS: [&str; 2] = [COMMITS, TABLES];
 
 /// The ids of transactions.
@@ -27,6 +28,7 @@ pub(super) struct Snapshot {
     pub accounts: Rows,
     pub accounts_by_index: Rows,
     pub items: Rows,
+    pub online: Tables,
 }
 
 /// A rule that the database has broken.
@@ -42,8 +44,10 @@ pub(super) struct Ledger {
     /// The transactions that have committed or still may, with their changes beside the journal.
     possible: BTreeMap<u64, Option<Change>>,
     promised: Ids,
-    /// The journals of all snapshots so far.
-    journals: BTreeSet<Ids>,
+    /// The journals of all snapshots so far, by their lengths. Each contains the shorter ones.
+    journals: BTreeMap<usize, Ids>,
+    /// By transaction: what it has done to `parent` and `child`.
+    pub differences: BTreeMap<u64, Difference>,
     /// The values that the sequence has given.
     numbers: BTreeSet<u64>,
     /// The values of the counter that were acknowledged.
@@ -133,7 +137,9 @@ impl Ledger {
         if let Some(id) = journal.iter().find(|id| !self.possible.contains_key(id)) {
             return Err(broken(COMMITS, "aborted-read", format!("a snapshot has T{id}, which has not committed")));
         }
-        for other in &self.journals {
+        let neighbours =
+            [self.journals.range(..journal.len()).next_back(), self.journals.range(journal.len()..).next()];
+        for (_, other) in neighbours.into_iter().flatten() {
             if let (Some(a), Some(b)) = (journal.difference(other).next(), other.difference(journal).next()) {
                 return Err(broken(
                     COMMITS,
@@ -154,8 +160,9 @@ impl Ledger {
         if !snapshot.accounts_by_index.is_sorted_by_key(|row| row.1) || !snapshot.items.is_sorted_by_key(|row| row.1) {
             return Err(broken(TABLES, "wrong-order", "the rows of an audit are not sorted".into()));
         }
+        snapshot.online.check(&journal.iter().filter_map(|id| self.differences.get(id)).collect::<Vec<_>>())?;
         self.promised.extend(journal);
-        self.journals.insert(journal.clone());
+        self.journals.insert(journal.len(), journal.clone());
         Ok([journal.len(), 2 * balances.len() + items.len()])
     }
 }
@@ -180,7 +187,7 @@ fn compare(table: &str, found: &Rows, expected: &Rows) -> Result<(), Broken> {
     Err(broken(TABLES, "partial-transaction", message))
 }
 
-fn broken(checker: &'static str, anomaly: &'static str, message: String) -> Broken {
+pub(super) fn broken(checker: &'static str, anomaly: &'static str, message: String) -> Broken {
     Broken { checker, anomaly, message }
 }
 
@@ -202,7 +209,7 @@ mod tests {
             journal: journal.iter().copied().collect(),
             accounts_by_index: accounts.clone(),
             accounts,
-            items: Vec::new(),
+            ..Snapshot::default()
         };
         ledger.check(&snapshot, promised, 2).err().map(|broken| broken.anomaly)
     }

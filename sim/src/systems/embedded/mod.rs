@@ -8,19 +8,25 @@
 mod audit;
 mod counter;
 mod ledger;
+mod online;
 mod operation;
 mod run;
+mod schedule;
+mod versions;
 mod workload;
 
 use engine::probe::Probe;
+use scenarios::knobs::{self, Knobs};
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
-use sim_core::machine::{self, Drive, Invalid, Plan, Subject, scaled};
+use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::{Report, number};
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
+use sim_hardware::faults::FaultName;
 
+use self::workload::Workload;
 use super::alone::{self, Engine, Overrides, shrink_plan};
 use super::source::Source;
 use super::store::configurations::Configurations;
@@ -28,8 +34,13 @@ use crate::hardware::draw::{below, chance};
 use crate::host::stacks;
 
 pub use operation::{Action, Change, Operation};
+pub use schedule::AimedFault;
 
 const SUBJECT: Subject = Subject { name: Embedded::NAME, checkers: &ledger::CHECKERS, stack_bytes: stacks::SHALLOW };
+
+/// The operations of a seed, and its [`Options::budget`].
+const DRAWN_OPERATIONS: usize = 500;
+const DRAWN_BUDGET: u64 = 1_000_000;
 
 const MAX_THREADS: u64 = 8;
 const MAX_ACCOUNTS: u64 = 1_000;
@@ -62,6 +73,15 @@ pub struct Options {
     streams: bool,
     #[serde(default, skip_serializing_if = "Configurations::is_empty")]
     configurations: Configurations,
+    /// Knobs that hold in all configurations.
+    #[serde(default, skip_serializing_if = "Knobs::is_empty")]
+    thresholds: Knobs,
+    /// Whether there are the tables `parent` and `child`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    changes_schema: bool,
+    /// The run ends early after this much work, counted in stops at latches. Some knobs make each operation a hundred times slower.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    budget: Option<u64>,
 }
 
 impl System for Embedded {
@@ -82,6 +102,8 @@ impl System for Embedded {
         scenario.validate()?;
         engine.validate()?;
         configurations.validate()?;
+        knobs::validate(&scenario.options.thresholds)
+            .map_err(|error| Invalid { field: "options.thresholds".into(), reason: error.to_string() })?;
         Invalid::unless_within("options.accounts", (*accounts).into(), 1, MAX_ACCOUNTS)?;
         Invalid::unless_within("options.memory", (*memory).into(), LEAST_MEMORY, u32::MAX.into())?;
         for (life, operations) in scenario.lives.iter().map(|life| &life.operations).enumerate() {
@@ -156,9 +178,12 @@ impl AsMut<Engine> for Options {
 
 pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let random = &mut source.stream("embedded", 0);
-    let (count, threads, accounts) = (180 + below(random, 80) as usize, 1 + below(random, 4), 2 + scaled(random, 60));
+    let changes_schema = chance(random, 600_000);
+    let threads = if changes_schema { 2 + below(random, 2) } else { 1 + below(random, 4) };
+    let accounts = if changes_schema { 1 } else { 2 + scaled(random, 30) };
+    let thresholds = workload::draw_thresholds(random);
     let history = scaled(random, 120) as u32;
-    let memory = if chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
+    let memory = if !changes_schema && chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
     let cache = &mut source.stream("result cache", 0);
     let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
     let has_knob =
@@ -171,10 +196,18 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         result_cache_bytes,
         streams: u64::from(memory) == LEAST_MEMORY,
         configurations: Configurations::default(),
+        thresholds,
+        changes_schema,
+        budget: overrides.ops.is_none().then_some(DRAWN_BUDGET),
     };
     let per_life = 12 + below(random, 30) as usize;
-    let operations = workload::draw(random, overrides.ops.unwrap_or(count), threads, accounts);
     let classes = overrides.classes(source, &[]);
+    let kills =
+        classes.contains(&Class::Crashes) && overrides.only().is_none_or(|names| names.contains(&FaultName::Kill));
+    let faults =
+        [kills.then_some(AimedFault::Kill), classes.contains(&Class::FullDisk).then_some(AimedFault::FullDisk)];
+    let workload = Workload { threads, accounts, changes_schema, faults: faults.into_iter().flatten().collect() };
+    let operations = workload::draw(random, overrides.ops.unwrap_or(DRAWN_OPERATIONS), &workload);
     let mut plan: Scenario = Plan::draw_from(source.seed(), |name| source.stream(name, 0), &classes, options, &[]);
     plan.fill(&mut source.stream("rounds", 0), &classes, &operations, per_life);
     plan.options.configurations = Configurations::draw(source, &mut plan, has_knob);

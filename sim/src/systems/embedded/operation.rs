@@ -7,6 +7,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::schedule::AimedFault;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Operation {
@@ -38,6 +40,7 @@ pub enum Action {
     Vacuum,
     /// A plain VACUUM, which keeps the history.
     Collect,
+    /// A mark, and a CHECKPOINT that must remove the logs from before it.
     Checkpoint,
     /// An audit in a second session, whose transaction stays open. It reads again when the thread holds the next snapshot, or
     /// has no more operations.
@@ -46,6 +49,22 @@ pub enum Action {
     AuditPast,
     /// Increments a counter in the keys and values.
     Count,
+    /// A transaction on the tables `parent` and `child`, whose statements the seed draws.
+    Edit {
+        seed: u32,
+        /// Whether some of them change the schema.
+        alters: bool,
+        rolls_back: bool,
+        locks: bool,
+    },
+    /// A single UPDATE of `child`.
+    Touch { seed: u32, locks: bool },
+    /// Gives `child` an index or a constraint, mostly online, and audits it.
+    Build { seed: u32, locks: bool },
+    /// A trial of large transactions on a versioned store of its own.
+    Versions { seed: u32 },
+    /// Lets a fault strike after so many latches, from now or from the next COMMIT.
+    Aim { fault: AimedFault, latches: u16, at_commit: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,6 +184,7 @@ impl Change {
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let with = |locks| if locks { ", with locks" } else { "" };
         let (change, serializable, rolls_back, locks) = match *self {
             Self::Mark => return f.write_str("mark"),
             Self::Number => return f.write_str("take a number"),
@@ -174,6 +194,13 @@ impl fmt::Display for Action {
             Self::HoldSnapshot => return f.write_str("hold a snapshot"),
             Self::AuditPast => return f.write_str("audit the past"),
             Self::Count => return f.write_str("count"),
+            Self::Edit { rolls_back, locks, .. } => {
+                return write!(f, "edit{}{}", with(locks), if rolls_back { ", and roll back" } else { "" });
+            }
+            Self::Touch { locks, .. } => return write!(f, "touch{}", with(locks)),
+            Self::Build { locks, .. } => return write!(f, "build{}", with(locks)),
+            Self::Versions { seed } => return write!(f, "trial {seed} of a versioned store"),
+            Self::Aim { .. } => return f.write_str("aim a fault"),
             Self::Audit => return f.write_str("audit"),
             Self::Change { change, serializable, rolls_back, locks } => (change, serializable, rolls_back, locks),
         };
@@ -190,7 +217,7 @@ impl fmt::Display for Action {
             f,
             "{}{}{}",
             if serializable { ", serializable" } else { "" },
-            if locks { ", with locks" } else { "" },
+            with(locks),
             if rolls_back { ", and roll back" } else { "" }
         )
     }

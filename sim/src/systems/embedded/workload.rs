@@ -1,6 +1,10 @@
 //! Draws what the threads do, in phases. Each has its own mix of actions, of isolation levels and of locking.
 
+use scenarios::knobs::Knobs;
+use sim_core::machine::scaled;
+
 use super::operation::{Action, Change, Operation};
+use super::schedule::AimedFault;
 use crate::hardware::draw::{Draw, MILLION, below, chance};
 use crate::systems::store::swarm::{Swarm, choose};
 
@@ -12,10 +16,25 @@ enum Kind {
     RaiseAroundError,
     Load,
     Unload,
+    Edit,
+    Alter,
+    Touch,
+    Build,
+    Versions,
+    Aim(AimedFault),
+}
+
+/// What stays the same in all phases.
+pub(super) struct Workload {
+    pub threads: u64,
+    pub accounts: u64,
+    pub changes_schema: bool,
+    pub faults: Vec<AimedFault>,
 }
 
 /// Items are unloaded in each phase, because the time of an audit grows with their number.
-const FIXED: [(Kind, usize); 3] = [(Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
+const FIXED: [(Kind, usize); 4] =
+    [(Kind::Versions, 5), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
 
 const VARIED: [(Kind, usize); 12] = [
     (Kind::Transfer, 6),
@@ -32,6 +51,35 @@ const VARIED: [(Kind, usize); 12] = [
     (Kind::Plain(Action::Checkpoint), 1),
 ];
 
+const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 24), (Kind::Build, 8), (Kind::Versions, 3)];
+
+const VARIED_WITH_SCHEMA: [(Kind, usize); 8] = [
+    (Kind::Edit, 8),
+    (Kind::Alter, 5),
+    (Kind::Touch, 8),
+    (Kind::Plain(Action::Audit), 1),
+    (Kind::Plain(Action::HoldSnapshot), 1),
+    (Kind::Plain(Action::AuditPast), 1),
+    (Kind::Plain(Action::Vacuum), 1),
+    (Kind::Plain(Action::Collect), 1),
+];
+
+/// The knobs that make a few rows large, each with the chance of that in percent, and with the bytes of those rows.
+const THRESHOLDS: [(&str, u64, u64); 5] = [
+    ("mvcc.write_buffer", 40, 1_500),
+    ("mvcc.spill_chunk", 50, 400),
+    ("ddl.index_step", 60, 100),
+    ("ddl.small_table", 30, 200),
+    ("ddl.memory", 30, 200),
+];
+
+pub(super) fn draw_thresholds(random: &mut impl Draw) -> Knobs {
+    let draw = |(name, percent, bytes): (&str, u64, u64)| {
+        (below(random, 100) < percent).then(|| (name.to_owned(), 1 + below(random, bytes) as usize))
+    };
+    THRESHOLDS.into_iter().filter_map(draw).collect()
+}
+
 struct Phase {
     kinds: Swarm<Kind>,
     locks_ppm: u32,
@@ -40,25 +88,33 @@ struct Phase {
 }
 
 /// Draws operations. The first one is a mark, so that every run writes.
-pub(super) fn draw(random: &mut impl Draw, count: usize, threads: u64, accounts: u64) -> Vec<Operation> {
-    let mut phase = Phase::draw(random);
+pub(super) fn draw(random: &mut impl Draw, count: usize, workload: &Workload) -> Vec<Operation> {
+    let mut phase = Phase::draw(random, workload);
     let operation = |index| {
         if chance(random, MILLION / 40) {
-            phase = Phase::draw(random);
+            phase = Phase::draw(random, workload);
         }
-        let action = if index == 0 { Action::Mark } else { phase.action(random, accounts) };
-        Operation { thread: 1 + below(random, threads) as u8, action }
+        let action = if index == 0 { Action::Mark } else { phase.action(random, workload.accounts) };
+        Operation { thread: 1 + below(random, workload.threads) as u8, action }
     };
     (0..count).map(operation).collect()
 }
 
 impl Phase {
-    fn draw(random: &mut impl Draw) -> Self {
+    fn draw(random: &mut impl Draw, workload: &Workload) -> Self {
+        let (fixed, mut varied) = if workload.changes_schema {
+            (&FIXED_WITH_SCHEMA[..], VARIED_WITH_SCHEMA.to_vec())
+        } else {
+            (&FIXED[..], VARIED.to_vec())
+        };
+        varied.extend(
+            workload.faults.iter().map(|&fault| (Kind::Aim(fault), if fault == AimedFault::Kill { 1 } else { 4 })),
+        );
         Self {
-            kinds: Swarm::draw(random, &FIXED, &VARIED),
+            kinds: Swarm::draw(random, fixed, &varied),
             locks_ppm: choose(random, &[0, 500_000, MILLION]),
             serializable_ppm: choose(random, &[0, 300_000, 800_000]),
-            rollbacks_ppm: choose(random, &[0, 100_000, 300_000]),
+            rollbacks_ppm: choose(random, &[50_000, 200_000, 400_000]),
         }
     }
 
@@ -66,19 +122,29 @@ impl Phase {
         let from = below(random, accounts) as u16;
         let to = below(random, accounts) as u16;
         let amount = 1 + below(random, 99) as u8;
+        let seed = random.draw() as u32;
+        let rolls_back = chance(random, self.rollbacks_ppm);
+        let locks = chance(random, self.locks_ppm);
         let change = match self.kinds.choose(random) {
             Kind::Plain(action) => return action,
+            Kind::Edit => return Action::Edit { seed, alters: false, rolls_back, locks },
+            Kind::Alter => return Action::Edit { seed, alters: true, rolls_back, locks },
+            Kind::Touch => return Action::Touch { seed, locks },
+            Kind::Build => return Action::Build { seed, locks },
+            Kind::Versions => return Action::Versions { seed },
+            Kind::Aim(fault) => {
+                return Action::Aim {
+                    fault,
+                    latches: 4 + scaled(random, 255) as u16,
+                    at_commit: chance(random, 700_000),
+                };
+            }
             Kind::Transfer => Change::Transfer { from, to, amount },
             Kind::Raise => Change::Raise { first: from.min(to), amount },
             Kind::RaiseAroundError => Change::RaiseAroundError { first: from, amount },
-            Kind::Load => Change::Load { rows: 1 + below(random, 60) as u8 },
+            Kind::Load => Change::Load { rows: 1 + scaled(random, 40) as u8 },
             Kind::Unload => Change::Unload,
         };
-        Action::Change {
-            change,
-            serializable: chance(random, self.serializable_ppm),
-            rolls_back: chance(random, self.rollbacks_ppm),
-            locks: chance(random, self.locks_ppm),
-        }
+        Action::Change { change, serializable: chance(random, self.serializable_ppm), rolls_back, locks }
     }
 }

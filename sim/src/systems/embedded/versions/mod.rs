@@ -1,0 +1,270 @@
+//! Large transactions on a versioned store alone, against an exact [model].
+//!
+//! Through SQL, a spill or a stage costs milliseconds, and seldom meets a second one, a restart or a step of garbage collection.
+//! A *trial* calls the store as its hosts do, on ten keys in memory. A step takes microseconds, and any step can follow any other.
+//! After each one, reads of the present and the past are compared. In the end, only the live keys may be left.
+
+mod commits;
+mod model;
+mod running;
+mod storage;
+
+use anyhow::{Context as _, Result, ensure};
+use engine::knob;
+use engine::mvcc::{self, Export, Isolation, Part, Read, Snapshot, Transaction as _, Txn, Version, View};
+use engine::storage::Storage as _;
+use sim_core::machine::scaled;
+
+use self::commits::Staged;
+use self::model::{History, RETIREMENT, SCHEMA, TABLES, Writes, check_read, compare, draw_ranks, prefix, range};
+use self::running::{Access, Running};
+use self::storage::Refusing;
+use crate::hardware::draw::{Dice, below};
+use crate::systems::store::swarm::{Swarm, choose};
+
+type Store = mvcc::Store<Refusing>;
+
+const STEPS: usize = 250;
+
+/// The applied position, the watermark, and how far garbage is collected.
+const POSITION_KEYS: usize = 3;
+
+/// An embedded database copies spilled writes at their commit, and a node stages them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Host {
+    Embedded,
+    Node,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Access(Access),
+    Commit,
+    /// A new transaction writes and commits at once.
+    CommitShort,
+    Abort,
+    ContinueStage,
+    AbandonStage,
+    RepeatPart,
+    MoveWatermark,
+    Collect,
+    Discard,
+    FillDisk,
+    Restart,
+    /// Continues a copy of the store, as for a snapshot of Raft.
+    Copy,
+}
+
+impl Step {
+    fn can_interrupt_commit(self) -> bool {
+        matches!(self, Self::Access(_) | Self::Abort | Self::Collect | Self::Discard | Self::FillDisk)
+    }
+}
+
+const FIXED: [(Step, usize); 3] =
+    [(Step::Access(Access::Write), 14), (Step::Access(Access::Spill), 5), (Step::Commit, 5)];
+const FIXED_ON_NODE: [(Step, usize); 3] = [(Step::ContinueStage, 24), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
+const VARIED: [(Step, usize); 15] = [
+    (Step::Access(Access::Spill), 6),
+    (Step::Access(Access::Read), 3),
+    (Step::Access(Access::Save), 4),
+    (Step::Access(Access::RollBack), 8),
+    (Step::Access(Access::Advance), 3),
+    (Step::Access(Access::Retire), 1),
+    (Step::Commit, 3),
+    (Step::CommitShort, 3),
+    (Step::Abort, 1),
+    (Step::MoveWatermark, 5),
+    (Step::Collect, 6),
+    (Step::Discard, 6),
+    (Step::FillDisk, 4),
+    (Step::Restart, 1),
+    (Step::Copy, 2),
+];
+
+struct Trial {
+    dice: Dice,
+    host: Host,
+    steps: Swarm<Step>,
+    store: Store,
+    history: History,
+    /// Each session has the keys that it writes, and may have a transaction.
+    sessions: Vec<(Vec<usize>, Option<Running>)>,
+    staged: Vec<Staged>,
+    applied_parts: Vec<Part>,
+    copy: Option<(Export, Store)>,
+    /// What a cache of plans or results remembers of an earlier read.
+    cached: Option<(Version, Snapshot)>,
+}
+
+/// Runs a trial with knobs of its own, which the caller must reset. It takes no latch, so no other thread runs meanwhile.
+pub(super) fn run(seed: u32) -> Result<()> {
+    let mut dice = Dice::of([seed.into(), 0, 0, 0]);
+for knob in knob::all().into_iter().filter(|knob| knob.name.starts_with("mvcc.")) {
+        let small = (knob.least + scaled(&mut dice, 255) as usize).min(knob.default);
+        knob.set(choose(&mut dice, &[knob.least, small, small, knob.default]));
+    }
+Trial::draw(dice)?.run()
+}
+
+/// `None` if the disk is full.
+fn unless_full<T>(result: Result<T, mvcc::Error>) -> Result<Option<T>> {
+    match result {
+        Err(mvcc::Error::Storage(error)) if error.is_full() => Ok(None),
+        result => Ok(Some(result?)),
+    }
+}
+
+impl Trial {
+    fn draw(mut dice: Dice) -> Result<Self> {
+        let host = choose(&mut dice, &[Host::Embedded, Host::Node]);
+        let fixed = if host == Host::Node { [FIXED, FIXED_ON_NODE].concat() } else { FIXED.to_vec() };
+        let steps = Swarm::draw(&mut dice, &fixed, &VARIED);
+        let mut sessions = Vec::new();
+        for _ in 0..=below(&mut dice, 3) {
+            let keys = (0..2 + below(&mut dice, 6)).map(|_| below(&mut dice, RETIREMENT as u64) as usize);
+            sessions.push((keys.collect(), None));
+        }
+        Ok(Self {
+            dice,
+            host,
+            steps,
+            store: Store::new(Refusing::default())?,
+            history: History::new(),
+            sessions,
+            staged: Vec::new(),
+            applied_parts: Vec::new(),
+            copy: None,
+            cached: None,
+        })
+    }
+
+    fn run(mut self) -> Result<()> {
+        for number in 1..=STEPS {
+            let step = self.steps.choose(&mut self.dice);
+            self.step(step).with_context(|| format!("step {number} of the host {:?} is {step:?}", self.host))?;
+            // Nobody may use a retired table.
+            if self.history.last_writes[RETIREMENT] > 0 {
+                break;
+            }
+        }
+        self.check_leftovers()
+    }
+
+    fn step(&mut self, step: Step) -> Result<()> {
+        let Self { dice, store, history, sessions, .. } = self;
+        let session = below(dice, sessions.len() as u64) as usize;
+        tracing::debug!("session {session} at position {}: {step:?}", store.applied());
+        let (keys, running) = &mut sessions[session];
+        match step {
+            Step::Access(access) => {
+                let running = running.get_or_insert_with(|| Running::begin(dice, store.applied()));
+                return running.access(access, keys, dice, store, history);
+            }
+            Step::Commit => running.take().map_or(Ok(()), |running| self.commit(running))?,
+            Step::CommitShort => {
+                let mut short = Running::begin(dice, store.applied());
+                short.access(Access::Write, &[draw_ranks(dice).start], dice, store, history)?;
+                self.commit(short)?;
+            }
+            Step::Abort => *running = None,
+            Step::ContinueStage => self.continue_stage(false)?,
+            Step::AbandonStage => self.continue_stage(true)?,
+            Step::RepeatPart => {
+                let age = scaled(dice, 15) as usize;
+                self.apply_part(age)?;
+            }
+            Step::MoveWatermark => {
+                let readers = sessions.iter().filter_map(|(_, running)| Some(running.as_ref()?.footprint.snapshot));
+                let wanted = store.applied().saturating_sub(scaled(dice, 31)).max(store.watermark());
+                let watermark = readers.fold(wanted, Version::min);
+                self.apply(&Writes::default(), |store, position| store.move_watermark(position, watermark))?;
+            }
+            Step::Collect => (0..=scaled(dice, 7)).try_for_each(|_| store.maintain().map(drop))?,
+            Step::Discard => {
+                store.end_dropped_spills();
+                (0..=scaled(dice, 7)).try_for_each(|_| store.discard_step(None).map(drop))?;
+            }
+            Step::FillDisk => store.storage_mut().refuse(scaled(dice, 15), 1 + scaled(dice, 3)),
+            Step::Restart => self.restart()?,
+            Step::Copy => self.continue_copy()?,
+        }
+        self.check_store()
+    }
+
+    fn restart(&mut self) -> Result<()> {
+        self.replace_store(Store::new(self.store.storage().clone())?);
+        Ok(())
+    }
+
+    fn replace_store(&mut self, store: Store) {
+        self.store = store;
+        self.copy = None;
+        for (_, running) in &mut self.sessions {
+            *running = None;
+        }
+    }
+
+    fn continue_copy(&mut self) -> Result<()> {
+        let (mut export, mut copy) = match self.copy.take() {
+            Some(begun) => begun,
+            None if self.host == Host::Node => (self.store.export()?, Store::new(Refusing::default())?),
+            None => return Ok(()),
+        };
+        let (part, is_last) = self.store.export_part(&mut export, choose(&mut self.dice, &[30, 300, usize::MAX]))?;
+        copy.import_part(part)?;
+        if !is_last {
+            self.copy = Some((export, copy));
+        } else if copy.applied() == self.store.applied() {
+            compare("the digest of a copy", &copy.digest()?, &self.store.digest()?)?;
+            self.replace_store(copy);
+        } else {
+            let mut txn = Txn::new(copy.applied(), Isolation::Snapshot, true);
+            let state = self.history.at(copy.applied());
+            check_read(&mut self.dice, &View::new(&copy, &mut txn), 0..RETIREMENT, Read::Data, state)?;
+        }
+        Ok(())
+    }
+
+    /// Compares what the store says about one readable position.
+    fn check_store(&mut self) -> Result<()> {
+        let Self { dice, store, history, cached, .. } = self;
+        compare("the next position", &(store.applied() + 1), &history.next_position())?;
+        let at = store.applied() - scaled(dice, store.applied() - store.watermark());
+        let state = history.at(at);
+        let mut txn = Txn::new(at, Isolation::Snapshot, true);
+        let view = View::new(store, &mut txn);
+        check_read(dice, &view, 0..RETIREMENT, Read::Data, state).with_context(|| format!("position {at}"))?;
+        let ranks = draw_ranks(dice);
+        let has_changed = store.changed_since(&range(dice, &ranks), at)?.is_some();
+        compare("a range has changed", &has_changed, &history.last_writes[ranks].iter().any(|&last| last > at))?;
+        let snapshot = view.schema().context("a readable position has no snapshot")?;
+        if let Some((then, earlier)) = cached.replace((at, snapshot)) {
+            let before = history.at(then);
+            ensure!(!snapshot.has_schema_of(&earlier) || before[SCHEMA] == state[SCHEMA], "a stale plan is valid");
+            for (table, rows) in TABLES.into_iter().enumerate() {
+                let is_same = before[rows.clone()] == state[rows];
+                ensure!(is_same || !view.may_reuse(&prefix(table), &earlier), "a stale result is valid");
+            }
+        }
+        Ok(())
+    }
+
+    fn check_leftovers(self) -> Result<()> {
+        let Self { mut dice, mut store, history, sessions, copy, .. } = self;
+        drop((sessions, copy));
+        store.storage_mut().refuse(0, 0);
+        store.end_dropped_spills();
+        while store.discard_step(None)? {}
+        let last = history.next_position();
+        store.collect(last, last)?;
+        let mut state = *history.at(last - 1);
+        if history.last_writes[RETIREMENT] > 0 {
+            state[TABLES[1].clone()].fill(None);
+        }
+        let mut txn = Txn::new(last, Isolation::Snapshot, true);
+        check_read(&mut dice, &View::new(&store, &mut txn), 0..RETIREMENT, Read::Data, &state)?;
+        let live = POSITION_KEYS + state.iter().flatten().count();
+        compare("the keys that are left in the end", &store.storage().status().keys, &(live as u64))
+    }
+}

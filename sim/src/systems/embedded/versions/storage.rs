@@ -1,0 +1,51 @@
+//! A storage in memory whose disk is full at chosen moments.
+
+use std::ops::Range;
+
+use engine::disk::{self, ErrorKind};
+use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
+
+#[derive(Clone, Default)]
+pub struct Refusing {
+    memory: Memory,
+    batches: u64,
+    refused: Range<u64>,
+}
+
+impl Refusing {
+    /// Takes `after` more batches, and then refuses `count` of them.
+    pub fn refuse(&mut self, after: u64, count: u64) {
+        let first = self.batches + 1 + after;
+        self.refused = first..first + count;
+    }
+}
+
+impl Storage for Refusing {
+    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.memory.get(key)
+    }
+
+    fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
+        self.memory.scan(range)
+    }
+
+    fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
+        self.memory.scan_keys(range)
+    }
+
+    fn apply(&mut self, batch: Batch) -> Result<(), Error> {
+        self.batches += 1;
+        if self.refused.contains(&self.batches) {
+            return Err(disk::Error::new("write to", "data", ErrorKind::NoSpace).into());
+        }
+        self.memory.apply(batch)
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    fn status(&self) -> Status {
+        self.memory.status()
+    }
+}
