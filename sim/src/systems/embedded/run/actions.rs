@@ -70,7 +70,7 @@ impl Run {
                 if let Err(error) = versions::run(seed) {
                     self.report(broken("versions", "wrong-answer", format!("{error:#}")));
                 }
-scenarios::knobs::apply(&self.knobs.borrow());
+                scenarios::knobs::apply(&self.knobs.borrow());
                 self.ending_of(Ok(()))
             }
             Action::Aim { fault, latches, at_commit } => {

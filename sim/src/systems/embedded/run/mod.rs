@@ -51,7 +51,7 @@ struct Run {
     seed: u64,
     options: Options,
     /// Those of the present life.
-knobs: RefCell<Knobs>,
+    knobs: RefCell<Knobs>,
     schedule: Schedule,
     ledger: RefCell<Ledger>,
     has_tables: Cell<bool>,
@@ -81,7 +81,8 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
         machine,
         seed,
         options,
-        knobs: RefCell::default(), schedule: Schedule::default(),
+        knobs: RefCell::default(),
+        schedule: Schedule::default(),
         ledger: RefCell::default(),
         has_tables: Cell::new(false),
         past: RefCell::default(),
@@ -102,7 +103,7 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
         let mut engine = run.options.configurations.apply(&run.options.engine, &faults);
         engine.knobs.extend(run.options.thresholds.clone());
         scenarios::knobs::apply(&engine.knobs);
-run.knobs.replace(engine.knobs.clone());
+        run.knobs.replace(engine.knobs.clone());
         let disk = run.machine.begin_life(&faults);
         run.schedule.begin_life(&disk);
         run.spawn(move |run| run.start(&engine, &disk));

@@ -100,11 +100,11 @@ struct Trial {
 /// Runs a trial with knobs of its own, which the caller must reset. It takes no latch, so no other thread runs meanwhile.
 pub(super) fn run(seed: u32) -> Result<()> {
     let mut dice = Dice::of([seed.into(), 0, 0, 0]);
-for knob in knob::all().into_iter().filter(|knob| knob.name.starts_with("mvcc.")) {
+    for knob in knob::all().into_iter().filter(|knob| knob.name.starts_with("mvcc.")) {
         let small = (knob.least + scaled(&mut dice, 255) as usize).min(knob.default);
         knob.set(choose(&mut dice, &[knob.least, small, small, knob.default]));
     }
-Trial::draw(dice)?.run()
+    Trial::draw(dice)?.run()
 }
 
 /// `None` if the disk is full.

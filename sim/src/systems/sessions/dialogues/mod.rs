@@ -2,6 +2,7 @@
 //! says what the answer must be. No model shares code with the engine.
 
 mod algebra;
+mod constraints;
 mod copy;
 mod cursors;
 mod limits;
@@ -45,6 +46,7 @@ pub enum Topic {
     Values,
     Algebra,
     Races,
+    Constraints,
     Limits,
 }
 
@@ -52,6 +54,7 @@ impl Topic {
     /// How often a seed draws each topic. The topics with the most states and the most code behind them get the most time.
     pub(super) const WEIGHTS: &[(Self, u64)] = &[
         (Self::Algebra, 10),
+        (Self::Constraints, 6),
         (Self::Copy, 2),
         (Self::Cursors, 4),
         (Self::Limits, 1),
@@ -73,6 +76,7 @@ impl Topic {
     /// Also names the anomaly of a wrong answer.
     pub(super) fn name(self) -> &'static str {
         match self {
+            Self::Constraints => "constraints",
             Self::Copy => "copy",
             Self::Cursors => "cursors",
             Self::Limits => "limits",
@@ -96,6 +100,7 @@ impl Topic {
     /// Holds a dialogue, up to the first wrong answer.
     pub(super) fn hold(self, scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         let hold = match self {
+            Self::Constraints => constraints::hold,
             Self::Copy => copy::hold,
             Self::Cursors => cursors::hold,
             Self::Limits => limits::hold,

@@ -3,7 +3,7 @@
 //! The workload `generated` runs the same on a cluster, under faults. Here a statement takes a small part of the time.
 
 use checkers::relational::{
-    Answer, Database, Ending, Generator, SHARED_PRELUDE, Statement, Transaction, prelude, schema,
+    Answer, Database, Ending, Generator, Rows, SHARED_PRELUDE, Statement, Transaction, prelude, schema,
 };
 use engine_postgres::message::Status;
 
@@ -17,7 +17,10 @@ const TRANSACTIONS: usize = 2;
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let id = u64::from(scene.id);
-    let mut client = scene.connect(&[("search_path", &format!("{}, public", schema(id)))])?;
+    // On such small tables, the planner would seldom read an index.
+    let scans = scene.choose(&["on", "off", "off"]);
+    let mut client =
+        scene.connect(&[("enable_seqscan", scans), ("search_path", &format!("{}, public", schema(id)))])?;
     client.set_up(SHARED_PRELUDE)?;
     prelude(id).iter().try_for_each(|sql| client.set_up(sql))?;
     let (mut generator, mut committed) = (Generator::new(scene.id), Database::default());
@@ -25,6 +28,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         let (statements, commits) = generator.transaction(scene.dice.draw());
         let level = scene.choose(&["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]);
         client.set_up(&format!("BEGIN ISOLATION LEVEL {level}"))?;
+        let before = committed.contents();
         let mut transaction = committed.begin();
         for statement in &statements {
             transaction = run(scene, &mut client, transaction, statement)?;
@@ -42,14 +46,22 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             }
         };
         client.compare(&answer, &[expected, Said::Ready(Status::Idle)])?;
+        // A later write could hide a wrong row.
+        for (table, rows) in committed.contents().iter().filter(|(table, rows)| before.get(*table) != Some(rows)) {
+            audit(scene, &mut client, table, rows)?;
+        }
     }
     for (table, rows) in committed.contents() {
-        let found = ask(scene, &mut client, &format!("SELECT * FROM {table}"));
-        client.check(found == Ok(Answer::new(0, rows.clone())), || format!("the rows {rows:?}"))?;
+        audit(scene, &mut client, &table, &rows)?;
     }
     // The time for a schema change grows with the number of all objects.
     client.set_up(&format!("DROP SCHEMA {} CASCADE", schema(id)))?;
     client.hang_up()
+}
+
+fn audit(scene: &mut Scene, client: &mut Client, table: &str, rows: &Rows) -> Result<(), Wrong> {
+    let found = ask(scene, client, &format!("SELECT * FROM {table}"));
+    client.check(found == Ok(Answer::new(0, rows.clone())), || format!("the rows {rows:?}"))
 }
 
 /// Sends a statement, unless the model leaves it undefined. Returns the transaction after it.
