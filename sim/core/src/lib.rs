@@ -11,6 +11,7 @@
 //! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
+//! | `state`, `worker` | let sweeps go on every night: remember seeds and failures, and outlive universes that hang or abort |
 //! | [`shrink`] | makes a failing scenario small |
 //! | `neighbours`, [`suspects`] | vary a failing scenario, and name the code that only the failing runs reach |
 //! | [`odds`] | finds the moment from which a failure was certain |
@@ -43,6 +44,7 @@ pub mod report;
 pub mod saved;
 pub mod shrink;
 pub mod signal;
+mod state;
 pub mod story;
 pub mod suspects;
 pub mod sweep;
@@ -52,6 +54,7 @@ pub mod threads;
 pub mod trace;
 mod universe;
 pub mod verdict;
+mod worker;
 
 pub use sim_hardware as hardware;
 pub use system::{Description, Note, Played, Purpose, System};

@@ -9,7 +9,7 @@ use crate::branch::Branch;
 use crate::report::{Counts, Report, Undone};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::{Description, Played, Purpose, System};
+use crate::{Description, Played, Purpose, System, shrink};
 
 pub struct Universe(Box<dyn Erased>);
 
@@ -41,6 +41,19 @@ impl Universe {
 
     pub(crate) fn branched(self, branch: Branch) -> Self {
         self.0.branched(branch)
+    }
+
+    pub(crate) fn with_seed(self, seed: u64) -> Self {
+        self.0.with_seed(seed)
+    }
+
+    pub(crate) fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Self> {
+        self.0.shrunk(options)
+    }
+
+    /// The content of the file that [`Universe::save`] writes.
+    pub(crate) fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8> {
+        self.0.trace(digest, outcome)
     }
 
     /// Saves the trace of a run that has ended with this digest and this verdict.
@@ -75,6 +88,10 @@ trait Erased {
 
     fn branched(self: Box<Self>, branch: Branch) -> Universe;
 
+    fn with_seed(self: Box<Self>, seed: u64) -> Universe;
+
+    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Universe>;
+
     fn describe(&self) -> Description;
 
     fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8>;
@@ -104,6 +121,14 @@ impl<S: System> Erased for Typed<S> {
 
     fn branched(self: Box<Self>, branch: Branch) -> Universe {
         Universe::of::<S>(S::branched(self.0, branch))
+    }
+
+    fn with_seed(self: Box<Self>, seed: u64) -> Universe {
+        Universe::of::<S>(S::with_seed(self.0, seed))
+    }
+
+    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Universe> {
+        Ok(Universe::of::<S>(shrink::shrink::<S>(&self.0, options)?.scenario))
     }
 
     fn describe(&self) -> Description {

@@ -12,9 +12,11 @@ use crate::brief::Detail;
 use crate::hardware::faults::FaultName;
 use crate::odds::{self, Fork};
 use crate::saved::Saved;
-use crate::sweep::{Options, Shard, Summary, Tally, branching_into, sweep_into};
+use crate::state::Plan;
+use crate::sweep::{Options, Shard, Summary, Tally, branching_into, play_here, sweep_into};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
+use crate::worker::{Pool, Setup};
 use crate::{Purpose, System, Universe, program};
 
 /// What the commands need beyond [`System`]. All public fields have defaults.
@@ -155,7 +157,8 @@ impl<S: System> Adapter<S> {
     }
 
     fn sweep(&self, command: &SweepCommand, all: &Subjects) -> anyhow::Result<u8> {
-        let SweepCommand { common, guided, corpus, reports, require_probes, choices, verbose } = command;
+        let SweepCommand { common, memory, limits, guided, corpus, reports, require_probes, choices, verbose } =
+            command;
         let lack = if S::CAN_BRANCH { "corpus: leave out --corpus" } else { "guided sweeps: leave out --guided" };
         let refusal = || format!("the system `{}` has no {lack}", S::NAME);
         let needs_own_search = *guided && (corpus.is_some() || !S::CAN_BRANCH);
@@ -165,20 +168,43 @@ impl<S: System> Adapter<S> {
         }
         let overrides = (self.overrides)(choices)?;
         common.output.spare_inputs()?;
+        let is_system_fixed = choices.system.is_some();
+        let start_pool = || Pool::new::<S>(is_system_fixed, &overrides, limits.or_defaults());
+        let pool = (memory.state().is_some() || limits.are_given()).then(start_pool).transpose()?;
+        if needs_own_search && pool.is_some() {
+            bail!("for the system `{}`, --guided cannot be used with --state or the limits of workers", S::NAME);
+        }
+        if let (Some(_), Some(pool)) = (memory.state(), &pool) {
+            let is_alone = all.systems().count() == 1 || self.offer.is_its_file.is_some();
+            let systems = if is_system_fixed || is_alone { S::NAME } else { "any system" };
+            let plan = Plan {
+                is_guided: *guided,
+                requires_probes: *require_probes,
+                reports: reports.reports,
+                shrinks: reports.shrink,
+                ..memory.plan(common, systems, &common.options::<S>(overrides)?)?
+            };
+            return memory.run(common, &plan, &|request| pool.ask(request), Detail::of(*verbose));
+        }
         let options = Options { corpus: corpus.clone(), ..common.begin::<S>(overrides)? };
         if needs_own_search && options.shard != Shard::WHOLE {
             bail!("for the system `{}`, --guided cannot be used with --shard", S::NAME);
         }
-        let mut tally = Tally::new(&options);
+        let mut tally = Tally::new(&options).ending_after(memory.max_failures());
         if !common.output.json {
             // If standard output is broken, the summary reports that, after the files are written.
             tally = tally.announcing(|failure| _ = print(&(failure.line() + "\n")));
         }
         let draw = self.draw_for(choices);
+        let draw = |seed| draw(seed, &options.overrides);
+        let play = |seed, branch, twice| match &pool {
+            Some(pool) => pool.play(seed, branch, twice),
+            None => Ok(play_here(&draw, seed, branch, twice)),
+        };
         let mut summary = match search {
             Some(search) => search(&options, tally)?,
-            None if *guided => branching_into(&options, tally, &|seed| draw(seed, &options.overrides))?,
-            None => sweep_into(&options, tally, &|seed| draw(seed, &options.overrides))?,
+            None if *guided => branching_into(&options, tally, &draw, &play)?,
+            None => sweep_into(&options, tally, &draw, &play)?,
         };
         summary.require_probes = *require_probes;
         common.save(&summary)?;
@@ -199,6 +225,11 @@ pub(super) trait Subject {
     fn offer(&self) -> &Offer;
 
     fn universes(&self, choices: &Choices) -> anyhow::Result<Universes>;
+
+    fn draw_of_worker(&self, setup: &Setup) -> anyhow::Result<Box<dyn Fn(u64) -> Universe>>;
+
+    /// Plays a trace, and returns its report in HTML.
+    fn page(&self, file: &Saved, replay: &str) -> anyhow::Result<String>;
 
     fn load(&self, file: &Saved) -> anyhow::Result<Universe>;
 
@@ -225,6 +256,16 @@ impl<S: System> Subject for Adapter<S> {
         }))
     }
 
+    fn draw_of_worker(&self, setup: &Setup) -> anyhow::Result<Box<dyn Fn(u64) -> Universe>> {
+        let overrides: S::Overrides = serde_json::from_slice(setup.overrides.as_bytes())?;
+        let draw = if setup.is_system_fixed { draw::<S> } else { self.draw_any };
+        Ok(Box::new(move |seed| draw(seed, &overrides)))
+    }
+
+    fn page(&self, file: &Saved, replay: &str) -> anyhow::Result<String> {
+        Ok((self.page)(&self.open(file)?.scenario, replay).0)
+    }
+
     fn load(&self, file: &Saved) -> anyhow::Result<Universe> {
         Ok(Universe::of::<S>(self.open(file)?.scenario))
     }
@@ -248,7 +289,7 @@ impl<S: System> Subject for Adapter<S> {
         }
         match command {
             Command::Sweep(sweep) => self.sweep(sweep, all),
-            Command::Merge { merge, verbose } => merge.run_in::<S>(files, Detail::of(*verbose)),
+            Command::Merge { merge, verbose, .. } => merge.run_in::<S>(files, Detail::of(*verbose)),
             Command::Replay { json, log, .. } => {
                 let detail = log.detail(&self.offer)?;
                 runs::replay_in(&self.open(&files[0])?, *json, detail)

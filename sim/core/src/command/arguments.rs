@@ -9,16 +9,18 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use commands::files;
 
+use super::memory::DEFAULT_REPORTS;
 use super::sweeps::merged;
 use super::{Output, print, print_json, refuse_same, seeds, shrink_trace};
 use crate::brief::Detail;
 use crate::host::{cores, interrupt};
 use crate::odds::{self, Odds};
 use crate::saved::Saved;
+use crate::state::Excuses;
 use crate::sweep::{self, Failure, Results, Shard, Summary};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::{System, program, report, shrink};
+use crate::{System, program, report, shrink, worker};
 
 #[derive(Args)]
 pub(super) struct Jobs {
@@ -37,8 +39,8 @@ impl Jobs {
 #[group(skip)]
 pub struct Sweep {
     /// The seeds, as first..end; the end itself is not played
-    #[arg(long, value_name = "A..B", value_parser = seeds)]
-    seeds: Range<u64>,
+    #[arg(long, value_name = "A..B", value_parser = seeds, required = true)]
+    seeds: Option<Range<u64>>,
     /// Play only shard I of N: the seeds with seed % N + 1 = I
     #[arg(long, value_name = "I/N", default_value = "1/1", hide_default_value = true)]
     shard: Shard,
@@ -86,9 +88,10 @@ impl Sweep {
     /// Like [`Sweep::begin`], but touches no file and catches no signal.
     pub fn options<S: System>(&self, overrides: S::Overrides) -> anyhow::Result<sweep::Options<S>> {
         let Self { seeds, shard, jobs, time_limit, failures, recheck, twice, output: _ } = self;
-        ensure!(shard.count(seeds) > 0, "shard {shard} of {seeds:?} holds no seed: use fewer shards");
+        let seeds = seeds.clone().unwrap_or(0..u64::MAX);
+        ensure!(shard.count(&seeds) > 0, "shard {shard} of {seeds:?} holds no seed: use fewer shards");
         Ok(sweep::Options {
-            seeds: seeds.clone(),
+            seeds,
             shard: *shard,
             jobs: jobs.count(),
             time_limit: time_limit.map(Duration::from_secs),
@@ -130,17 +133,19 @@ impl Sweep {
 pub struct Reports {
     /// Shrink each failure that gets a report, and save it beside its trace as SEED.min.json
     #[arg(long)]
-    shrink: bool,
+    pub(super) shrink: bool,
     /// How many kinds of failures get a report in HTML, which takes some seconds for each
-    #[arg(long, value_name = "COUNT", default_value_t = 5)]
-    reports: usize,
+    #[arg(long, value_name = "COUNT", default_value_t = DEFAULT_REPORTS)]
+    pub(super) reports: usize,
 }
 
 impl Reports {
     /// The first failure of each kind. The failures are sorted by seed, so the choice does not depend on which run ended first.
     pub fn choose<'a>(&self, failures: &'a [Failure]) -> impl Iterator<Item = &'a Failure> + use<'a> {
         let mut kinds = BTreeSet::new();
-        failures.iter().filter(move |failure| kinds.insert(failure.outcome.signature())).take(self.reports)
+        // A report plays its universe in this process, which must not hang or end.
+        let playable = failures.iter().filter(|failure| !worker::was_lost(&failure.outcome));
+        playable.filter(move |failure| kinds.insert(failure.outcome.signature())).take(self.reports)
     }
 
     /// Writes the report of a trace beside it, after a minute of shrinking if that is asked for. `page` gets the scenario and
@@ -180,7 +185,7 @@ impl Reports {
 
 #[derive(Args)]
 pub struct Merge {
-    /// Results that `sweep --out` has written
+    /// Results that `sweep --out` has written, or state directories
     #[arg(required = true, value_name = "FILES")]
     pub files: Vec<PathBuf>,
     /// Allow results of different revisions of the source
@@ -198,12 +203,24 @@ pub struct Merge {
 
 impl Merge {
     pub fn read(&self) -> anyhow::Result<Vec<Saved>> {
+        if let Some(path) = self.files.iter().find(|path| path.is_dir()) {
+            anyhow::bail!(
+                "cannot read {}: it is a directory; add --state DIR to merge state directories into DIR",
+                path.display()
+            );
+        }
         self.output.check(&self.files)?;
         Ok(self.files.iter().map(|path| Saved::read(path)).collect::<Result<_, _>>()?)
     }
 
     pub fn run<S: System>(&self, files: &[Saved]) -> anyhow::Result<u8> {
         self.run_in::<S>(files, Detail::Full)
+    }
+
+    pub(super) fn run_on_states(&self, state: &Path, excuses: Option<&Path>, detail: Detail) -> anyhow::Result<u8> {
+        let excuses = Excuses::read(excuses)?;
+        let review = self.output.open_state(state)?.merge(&self.files, self.partial, &excuses)?;
+        self.output.show_review(&review, detail)
     }
 
     pub(super) fn run_in<S: System>(&self, files: &[Saved], detail: Detail) -> anyhow::Result<u8> {

@@ -10,10 +10,12 @@ use commands::files;
 
 use super::adapter::Offer;
 use super::file_kind::FileKind;
+use super::memory::{Memory, MergedMemory, WorkerLimits};
 use super::verify::Verify;
 use super::{Choices, Merge, Reports, Shrink, Subjects, Sweep, Task, Why, help, refuse_same, runs, spare_input};
 use crate::brief::Detail;
 use crate::saved::Saved;
+use crate::worker;
 
 /// A whole program. All public fields have defaults.
 pub struct CommandLine {
@@ -76,6 +78,8 @@ pub(super) enum Command {
     Merge {
         #[command(flatten)]
         merge: Merge,
+        #[command(flatten)]
+        memory: MergedMemory,
         /// Print the full summary
         #[arg(short, long)]
         verbose: bool,
@@ -112,14 +116,19 @@ pub(super) enum Command {
 }
 
 #[derive(Args)]
+#[command(mut_arg("seeds", |seeds| seeds.required_unless_present("state")))]
 pub(super) struct SweepCommand {
     #[command(flatten)]
     pub common: Sweep,
+    #[command(flatten)]
+    pub memory: Memory,
+    #[command(flatten)]
+    pub limits: WorkerLimits,
     /// Replace up to half of the seeds by branches from rare moments of earlier runs
     #[arg(long)]
     pub guided: bool,
     /// Mutate whole clusters instead of branching, and keep the best in this directory; the corpus of a fuzzer works too
-    #[arg(long, value_name = "DIR", requires = "guided", conflicts_with_all = ["shard", "recheck", "twice"])]
+    #[arg(long, value_name = "DIR", requires = "guided", conflicts_with_all = ["shard", "recheck", "twice", "state"])]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
     pub reports: Reports,
@@ -155,6 +164,10 @@ impl CommandLine {
     }
 
     fn run(&self) -> anyhow::Result<u8> {
+        if std::env::args_os().skip(1).eq([worker::COMMAND]) {
+            (self.start_log)(0)?;
+            return self.subjects.serve_as_worker().map(|()| 0);
+        }
         let parser = Run::augment_args(Command::augment_subcommands(self.program.clone()));
         let mut parser = help::fit(parser.args_conflicts_with_subcommands(true), &self.subjects, self.tasks);
         let matches = parser.try_get_matches_from_mut(std::env::args_os()).map_err(|error| advise_or_exit(&error))?;
@@ -192,6 +205,9 @@ impl CommandLine {
             Command::Sweep(sweep) => {
                 (self.start_log)(0)?;
                 return all.choose(&sweep.choices)?.run(command, &[], all);
+            }
+            Command::Merge { merge, memory: MergedMemory { state: Some(state), excuses }, verbose } => {
+                return merge.run_on_states(state, excuses.as_deref(), Detail::of(*verbose));
             }
             Command::Merge { merge, .. } => {
                 let files = merge.read()?;

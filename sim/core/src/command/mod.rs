@@ -10,6 +10,7 @@ mod choices;
 mod file_kind;
 mod help;
 mod line;
+mod memory;
 mod runs;
 mod showing;
 mod story;
@@ -27,6 +28,8 @@ pub use arguments::{Merge, Reports, Shrink, Sweep, Why};
 pub use choices::{Choices, Flag};
 pub use help::Task;
 pub use line::CommandLine;
+#[doc(hidden)]
+pub use memory::Memory;
 pub use runs::{play_seed, refuse_same, replay, show, shrink_trace};
 pub use subjects::Subjects;
 pub use sweeps::{Output, merge_system, seeds};

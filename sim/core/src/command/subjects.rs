@@ -12,6 +12,7 @@ use crate::hardware::faults::{FaultName, Selection};
 use crate::hardware::spelling::suggest;
 use crate::saved::{Saved, UNNAMED};
 use crate::verdict::Verdict;
+use crate::worker::{Connection, Player};
 use crate::{System, Universe};
 
 pub struct Subjects(Vec<Box<dyn Subject>>);
@@ -61,6 +62,16 @@ impl Subjects {
     /// Plays a trace, and returns the text of the command `show`.
     pub fn show(&self, trace: &Saved) -> anyhow::Result<(String, Verdict)> {
         self.of_trace(trace)?.show(trace)
+    }
+
+    pub(super) fn serve_as_worker(&self) -> anyhow::Result<()> {
+        let (connection, setup) = Connection::open()?;
+        let subject = self.named(&setup.system).context("a worker lacks the system of its sweep")?;
+        connection.serve(&Player {
+            draw: &subject.draw_of_worker(&setup)?,
+            load: &|trace| self.load(trace),
+            page: &|trace, replay| self.of_trace(trace)?.page(trace, replay),
+        })
     }
 
     pub(super) fn offers(&self) -> impl Iterator<Item = &Offer> {

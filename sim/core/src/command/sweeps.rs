@@ -11,6 +11,7 @@ use super::{print, print_json, spare_input};
 use crate::System;
 use crate::brief::Detail;
 use crate::saved::Saved;
+use crate::state::{Directory, Review};
 use crate::sweep::results::Error;
 use crate::sweep::{Results, Summary, merge, trace_name};
 
@@ -137,6 +138,34 @@ impl Output {
     pub fn show<S: System>(&self, summary: &Summary<S>, partial: bool) -> anyhow::Result<u8> {
         self.show_failures(summary)?;
         self.show_table(summary, partial, Detail::Full)
+    }
+
+    /// Opens a state directory, and checks the outputs. These may lie within it, so the directory comes first.
+    pub(super) fn open_state(&self, path: &Path) -> anyhow::Result<Directory> {
+        let directory = Directory::open(path)?;
+        if let Some((option, path)) = self.files().find(|(_, path)| directory.owns(path)) {
+            bail!("{option} {} is a file of the state: write to another file", path.display());
+        }
+        self.check(&[])?;
+        Ok(directory)
+    }
+
+    /// Writes and prints the review of a state. Returns the exit code.
+    pub(super) fn show_review(&self, review: &Review, detail: Detail) -> anyhow::Result<u8> {
+        self.spare_inputs()?;
+        if let Some(path) = &self.junit {
+            files::write(path, review.junit().context("cannot write JUnit XML")?.as_bytes())?;
+        }
+        if let Some(path) = &self.github_summary {
+            files::append(path, review.github_summary().as_bytes())?;
+        }
+        if self.json {
+            print_json(review)?;
+        } else {
+            let commands = if self.github { review.github_commands() } else { String::new() };
+            print(&format!("{}{commands}{}\n", review.text(detail), review.line()))?;
+        }
+        Ok(review.exit_code)
     }
 
     pub(super) fn show_failures<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {

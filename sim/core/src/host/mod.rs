@@ -6,7 +6,7 @@
 pub mod interrupt;
 pub mod stacks;
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -20,6 +20,10 @@ impl WallClock {
     pub fn elapsed(&self) -> Duration {
         self.0.elapsed()
     }
+}
+
+pub(crate) fn unix_ms() -> u64 {
+    UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64)
 }
 
 /// Returns the number of cores that this process can use.

@@ -16,6 +16,9 @@ pub const SHALLOW: usize = if cfg!(unoptimised) { 8 << 20 } else { 2 << 20 };
 /// The exit code of errors that are no verdicts.
 const NO_VERDICT: i32 = 2;
 
+/// Begins the last words of such a process. Its exit code alone could also come from the code under test.
+pub(crate) const REFUSAL: &str = "error: this machine refuses";
+
 pub fn for_coroutine(bytes: usize) -> DefaultStack {
     DefaultStack::new(bytes).unwrap_or_else(|error| refused("a stack", bytes, &error))
 }
@@ -49,7 +52,7 @@ pub(crate) fn in_parallel<T: Send>(indexes: Range<usize>, work: &(dyn Fn(usize) 
 
 fn refused(what: &str, bytes: usize, error: &io::Error) -> ! {
     eprintln!(
-        "error: this machine refuses {what} of {} MiB: {error}. That is no verdict on the database. Raise the limit on \
+        "{REFUSAL} {what} of {} MiB: {error}. That is no verdict on the database. Raise the limit on \
          address space (ulimit -v) or on threads (ulimit -u), or use fewer --jobs or --clients",
         bytes >> 20
     );

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use super::rarity::Rarity;
-use super::{Options, Origin, Summary, Tally, is_rechecked, play_all, play_checked};
+use super::{Options, Origin, Play, Summary, Tally, is_rechecked, play_all, universe_of};
 use crate::branch::Branch;
 use crate::host::WallClock;
 use crate::report::Report;
-use crate::{System, Universe, trace};
+use crate::{System, Universe};
 
 /// A batch has a quarter as many runs as were played before it, within these bounds. Small batches learn early, and large ones
 /// keep many cores busy.
@@ -22,7 +22,8 @@ pub(crate) fn branching_into<S: System>(
     options: &Options<S>,
     mut tally: Tally<'_, S>,
     draw: &(dyn Fn(u64) -> Universe + Sync),
-) -> Result<Summary<S>, trace::Error<S>> {
+    play: Play<'_, anyhow::Error>,
+) -> anyhow::Result<Summary<S>> {
     let Options { seeds, shard, jobs, time_limit, recheck, .. } = options;
     let clock = WallClock::start();
     let mut rarity = Rarity::default();
@@ -34,31 +35,35 @@ pub(crate) fn branching_into<S: System>(
         let replaceable = (1..size).step_by(2).filter_map(|position| shard.seed(&batch, position));
         let branches: BTreeMap<u64, (u64, Branch)> =
             replaceable.filter_map(|number| Some((number, rarity.next_branch(number)?))).collect();
-        let universe_of = |number: u64| match branches.get(&number) {
-            Some(&(seed, branch)) => draw(seed).branched(branch),
-            None => draw(number),
-        };
+        let source_of =
+            |number: u64| branches.get(&number).map_or((number, None), |&(seed, branch)| (seed, Some(branch)));
         let play = |number| {
-            let universe = universe_of(number);
-            (universe.system(), Report { seed: number, ..play_checked(&universe, number, *recheck) })
+            let (seed, branch) = source_of(number);
+            let (system, report) = play(seed, branch, is_rechecked(number, *recheck))?;
+            Ok((system, Report { seed: number, ..report }))
         };
         let mut fresh = BTreeMap::new();
         let mut result = Ok(());
-        let mut add = |(system, report): (&'static str, Report)| {
-            let number = report.seed;
-            let is_branch = branches.contains_key(&number);
-            if !is_branch {
-                fresh.insert(number, (system, report.clone()));
+        let mut add = |played: anyhow::Result<(String, Report)>| {
+            result = played.and_then(|(system, report)| {
+                let (seed, branch) = source_of(report.seed);
+                if branch.is_none() {
+                    fresh.insert(seed, (system, report.clone()));
+                }
+                let origin = Origin::of(branch.is_some(), is_rechecked(report.seed, *recheck));
+                Ok(tally.add(report, origin, || universe_of(draw, seed, branch))?)
+            });
+            if result.is_err() || tally.has_enough_failures() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
             }
-            let origin = Origin::of(is_branch, is_rechecked(number, *recheck));
-            result = tally.add(report, origin, || universe_of(number));
-            if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         let time_left = time_limit.map(|limit| limit.saturating_sub(clock.elapsed()));
         play_all(&batch, *shard, *jobs, time_left, &play, &mut add);
         result?;
         for (system, report) in fresh.into_values() {
-            rarity.learn(system, report);
+            rarity.learn(&system, report);
         }
     }
     Ok(tally.finish())

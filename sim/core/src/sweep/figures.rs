@@ -10,10 +10,10 @@ use crate::digest::Digest;
 use crate::report::Counts;
 
 /// The exit code of a sweep that tested nothing. It equals that of a vacuous run.
-const VACUOUS: u8 = 5;
+pub(crate) const VACUOUS: u8 = 5;
 
 /// The checks that count what a scenario file is about. One run may miss a rare branch, but a sweep needs each that it lists.
-const NEEDED_CHECKS: [(&str, &str); 2] =
+pub(crate) const NEEDED_CHECKS: [(&str, &str); 2] =
     [("your writes", "no write of your scripts has committed"), ("your rules", "none of your rules was reached")];
 
 /// The largest number that a summary may contain. Many readers of JSON round larger ones.

@@ -9,17 +9,17 @@
 //! This module does not distribute shards to machines or collect their results. `tools/deploy/` has examples for that.
 
 mod branching;
-mod figures;
-mod github;
+pub(crate) mod figures;
+pub(crate) mod github;
 mod junit;
 mod merge;
-mod rarity;
+pub(crate) mod rarity;
 pub mod results;
 mod shard;
-mod statistics;
+pub(crate) mod statistics;
 mod summary;
 mod tally;
-mod text;
+pub(crate) mod text;
 
 use std::ops::{ControlFlow, Range};
 use std::path::PathBuf;
@@ -34,8 +34,10 @@ pub use self::merge::merge;
 pub use self::results::Results;
 pub use self::shard::Shard;
 pub use self::statistics::Histogram;
+pub(crate) use self::summary::declared_probes;
 pub use self::summary::{Failure, Part, Summary};
 pub use self::tally::{Origin, Tally};
+use crate::branch::Branch;
 use crate::host::{WallClock, interrupt, stacks};
 use crate::isolation::twice;
 use crate::report::Report;
@@ -73,35 +75,53 @@ pub fn sweep_of<S: System>(
     options: &Options<S>,
     draw: &(dyn Fn(u64) -> Universe + Sync),
 ) -> Result<Summary<S>, trace::Error<S>> {
-    sweep_into(options, Tally::new(options), draw)
+    sweep_into(options, Tally::new(options), draw, &|seed, branch, twice| Ok(play_here(draw, seed, branch, twice)))
 }
 
-pub(crate) fn sweep_into<S: System>(
+/// Plays a seed or a branch of it, once or twice. Returns the name of its system, and its report.
+pub(crate) type Play<'a, E> = &'a (dyn Fn(u64, Option<Branch>, bool) -> Result<(String, Report), E> + Sync);
+
+pub(crate) fn sweep_into<S: System, E: From<trace::Error<S>> + Send>(
     options: &Options<S>,
     mut tally: Tally<'_, S>,
     draw: &(dyn Fn(u64) -> Universe + Sync),
-) -> Result<Summary<S>, trace::Error<S>> {
+    play: Play<'_, E>,
+) -> Result<Summary<S>, E> {
     let Options { seeds, shard, jobs, time_limit, recheck, .. } = options;
     let play = |seed| {
-        let report = play_checked(&draw(seed), seed, *recheck);
+        let (_, report) = play(seed, None, is_rechecked(seed, *recheck))?;
         assert_eq!(report.seed, seed, "a report has the seed that drew its scenario");
-        report
+        Ok(report)
     };
     let mut result = Ok(());
-    let mut add = |report: Report| {
-        let seed = report.seed;
-        let origin = if is_rechecked(seed, *recheck) { Origin::SeedPlayedTwice } else { Origin::Seed };
-        // Few universes fail, so their scenarios are drawn again instead of being sent between threads.
-        result = tally.add(report, origin, || draw(seed));
-        if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    let mut add = |report: Result<Report, E>| {
+        result = report.and_then(|report| {
+            let seed = report.seed;
+            // Few universes fail, so their scenarios are drawn again instead of being sent between threads.
+            Ok(tally.add(report, Origin::of(false, is_rechecked(seed, *recheck)), || draw(seed))?)
+        });
+        if result.is_err() || tally.has_enough_failures() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
     play_all(seeds, *shard, *jobs, *time_limit, &play, &mut add);
     result.map(|()| tally.finish())
 }
 
-/// Plays a universe, and again if its number is among the percentage that is rechecked.
-fn play_checked(universe: &Universe, number: u64, recheck: u8) -> Report {
-    if is_rechecked(number, recheck) { twice(|| universe.play()) } else { universe.play() }
+fn universe_of(draw: &dyn Fn(u64) -> Universe, seed: u64, branch: Option<Branch>) -> Universe {
+    match branch {
+        Some(branch) => draw(seed).branched(branch),
+        None => draw(seed),
+    }
+}
+
+/// A [`Play`] in this process.
+pub(crate) fn play_here(
+    draw: &dyn Fn(u64) -> Universe,
+    seed: u64,
+    branch: Option<Branch>,
+    is_twice: bool,
+) -> (String, Report) {
+    let universe = universe_of(draw, seed, branch);
+    (universe.system().into(), if is_twice { twice(|| universe.play()) } else { universe.play() })
 }
 
 /// Plays seeds on several threads, and hands their reports to `add` on this one.
@@ -139,7 +159,7 @@ fn play_all<T: Send>(
 }
 
 /// Whether no more universes may start, because of the time limit or a signal.
-fn is_over(clock: &WallClock, time_limit: Option<Duration>) -> bool {
+pub(crate) fn is_over(clock: &WallClock, time_limit: Option<Duration>) -> bool {
     interrupt::has_come() || time_limit.is_some_and(|limit| clock.elapsed() >= limit)
 }
 

@@ -20,10 +20,10 @@ const BRANCHES: u64 = 4;
 const CRASHES: [Option<Crash>; 4] = [None, Some(Crash::Kill), Some(Crash::PowerLoss), Some(Crash::PowerLoss)];
 
 #[derive(Default)]
-pub(super) struct Rarity {
-    systems: BTreeMap<&'static str, Coverage>,
+pub(crate) struct Rarity {
+    systems: BTreeMap<String, Coverage>,
     /// The system of each fresh run that has not yet been offered its branch.
-    turns: VecDeque<&'static str>,
+    turns: VecDeque<String>,
 }
 
 /// What the fresh runs of one system have reached.
@@ -51,13 +51,13 @@ struct Parent {
 
 impl Rarity {
     /// Takes the report of a fresh seed.
-    pub fn learn(&mut self, system: &'static str, report: Report) {
+    pub fn learn(&mut self, system: &str, report: Report) {
         // Branches of a failure would only find it again.
         if !report.outcome.is_pass() {
             return;
         }
-        self.turns.push_back(system);
-        let coverage = self.systems.entry(system).or_default();
+        self.turns.push_back(system.into());
+        let coverage = self.systems.entry(system.into()).or_default();
         coverage.runs += 1;
         for (name, passes) in report.probes {
             if passes > 0 && !name.contains(PLANTED) {
@@ -72,7 +72,7 @@ impl Rarity {
     pub fn next_branch(&mut self, number: u64) -> Option<(u64, Branch)> {
         let mut dice = Dice::of([number, 0, 0, 0]);
         while let Some(system) = self.turns.pop_front() {
-            let coverage = self.systems.get_mut(system).expect("a turn follows a run");
+            let coverage = self.systems.get_mut(&system).expect("a turn follows a run");
             if let Some(chosen) = coverage.next_branch(&mut dice) {
                 return Some(chosen);
             }

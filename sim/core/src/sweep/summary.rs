@@ -55,7 +55,7 @@ pub struct Summary<S: System> {
     pub played: u64,
     /// How many of them were played twice, to test determinism.
     pub twice: u64,
-    /// The number of seeds that were not played because of the time limit or a signal.
+    /// The number of seeds that were not played because of a limit or a signal.
     pub skipped: u64,
     /// Whether a signal ended a part before its last seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -93,6 +93,12 @@ pub struct Summary<S: System> {
     pub failures: Vec<Failure>,
 }
 
+/// The names of the probes and the pairs that a long sweep should pass.
+pub(crate) fn declared_probes<S: System>(overrides: &S::Overrides) -> Vec<String> {
+    let own = engine_base::probe::all().into_iter().filter(|probe| S::has_probe(probe));
+    own.map(|probe| probe.name.to_string()).chain(all_pairs(&S::activities(overrides))).collect()
+}
+
 impl<S: System> Summary<S> {
     /// Adds a universe. If it was played twice, the report has the CPU time of both runs.
     pub(super) fn add(&mut self, report: &Report, twice: bool) {
@@ -106,9 +112,7 @@ impl<S: System> Summary<S> {
         }
         // The report has only the probes that were passed.
         if self.probes.is_empty() {
-            let own = engine_base::probe::all().into_iter().filter(|probe| S::has_probe(probe));
-            self.probes = own.map(|probe| (probe.name.to_string(), 0)).collect();
-            self.probes.extend(all_pairs(&S::activities(&self.overrides)).map(|pair| (pair, 0)));
+            self.probes = declared_probes::<S>(&self.overrides).into_iter().map(|name| (name, 0)).collect();
         }
         for (probe, passes) in &report.probes {
             *self.probes.entry(probe.clone()).or_default() += passes;

@@ -39,6 +39,7 @@ pub struct Tally<'a, S: System> {
     clock: WallClock,
     progress: Progress,
     announce: fn(&Failure),
+    max_failures: Option<u64>,
 }
 
 impl<'a, S: System> Tally<'a, S> {
@@ -58,6 +59,7 @@ impl<'a, S: System> Tally<'a, S> {
             clock: WallClock::start(),
             progress,
             announce: |failure| eprintln!("{}", failure.line()),
+            max_failures: None,
         }
     }
 
@@ -67,14 +69,23 @@ impl<'a, S: System> Tally<'a, S> {
         Self { announce, ..self }
     }
 
+    /// Ends the sweep after so many failures.
+    pub(crate) fn ending_after(self, max_failures: Option<u64>) -> Self {
+        Self { max_failures, ..self }
+    }
+
+    pub(super) fn has_enough_failures(&self) -> bool {
+        self.max_failures.is_some_and(|most| self.summary.failures.len() as u64 >= most)
+    }
+
     /// What was added so far.
     pub fn summary(&self) -> &Summary<S> {
         &self.summary
     }
 
-    /// Whether no more universes may start, because of the time limit or a signal.
+    /// Whether no more universes may start, because of a limit or a signal.
     pub fn is_over(&self) -> bool {
-        is_over(&self.clock, self.options.time_limit)
+        is_over(&self.clock, self.options.time_limit) || self.has_enough_failures()
     }
 
     /// Shows a text beside the progress.

@@ -57,7 +57,11 @@ impl Figures<'_> {
         row(1, "sweep", self.swept());
         row(1, "universes", format!("{} played, {} failed", number(self.played), number(self.failures.len() as u64)));
         if self.skipped > 0 {
-            let why = if self.interrupted { "the sweep was interrupted" } else { "the time limit came first" };
+            let why = match self.failures {
+                _ if self.interrupted => "the sweep was interrupted",
+                [] => "the time limit came first",
+                _ => "the limit on time or on failures came first",
+            };
             row(1, "", format!("{} not played: {why}", number(self.skipped)));
         }
         for problem in self.problems(partial) {
@@ -224,7 +228,7 @@ fn milliseconds(us: u64) -> String {
     format!("{}.{} ms", us / 1_000, us / 100 % 10)
 }
 
-fn by_name(map: &BTreeMap<String, u64>) -> String {
+pub(crate) fn by_name(map: &BTreeMap<String, u64>) -> String {
     if map.is_empty() {
         return "none".to_string();
     }

@@ -47,7 +47,7 @@ pub struct Arguments {
     #[command(flatten)]
     options: Options,
     /// Save the image and the lines of each finding in this new directory
-    #[arg(long, value_name = "DIR", conflicts_with = "seeds")]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["seeds", "state"])]
     save: Option<PathBuf>,
     #[command(flatten)]
     program: Program,

@@ -27,7 +27,7 @@ pub struct Arguments {
     #[command(flatten)]
     seeds: Seeds,
     /// Save a line for each system call, for `diff`
-    #[arg(long, value_name = "PATH", conflicts_with = "seeds")]
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["seeds", "state"])]
     film: Option<PathBuf>,
     /// Give each run a copy of this directory that it can change. It need not exist
     #[arg(long, value_name = "DIR")]

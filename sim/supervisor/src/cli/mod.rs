@@ -104,6 +104,11 @@ enum Verdict {
 }
 
 impl Verdict {
+    fn of_exit_code(code: u8) -> Self {
+        let others = [Self::Pass, Self::Liveness, Self::Determinism, Self::Vacuous, Self::GaveUp];
+        others.into_iter().find(|verdict| *verdict as u8 == code).unwrap_or(Self::Fail)
+    }
+
     fn heading(self) -> &'static str {
         match self {
             Self::Pass => "PASS",

@@ -1,8 +1,9 @@
 //! `--seeds` for `exec` and `crash`, with the flags, the tally and the files of the core's sweeps.
 //!
 //! Unlike `sim sweep`, these commands print their runs in the order of the seeds, and stop at an error. They write no file unless
-//! a flag asks for one, because the program sees the working directory.
+//! a flag asks for one, because the program sees the working directory. With `--state`, the core does the whole sweep.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
@@ -10,13 +11,13 @@ use std::sync::{Arc, mpsc};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use commands::Progress;
-use sim_core::command::Sweep;
+use sim_core::command::{Memory, Sweep};
 use sim_core::host::interrupt;
 use sim_core::sweep::{Options, Origin, Shard, Tally, is_rechecked};
 use sim_core::{System, Universe};
 
 use super::job::Job;
-use super::system::{Answer, Scenario, check_workers};
+use super::system::{Answer, ERROR, Scenario, check_workers};
 use super::{Verdict, print, resolve};
 use crate::error::{Context, Error};
 
@@ -29,6 +30,7 @@ pub struct Seeds {
     pub twice: bool,
     pub json: bool,
     sweep: Option<Box<Sweep>>,
+    memory: Box<Memory>,
     /// The flags on the command line that need `--seeds`.
     given: Vec<String>,
 }
@@ -40,10 +42,10 @@ impl Args for Seeds {
             .value_name("N")
             .value_parser(clap::value_parser!(u64))
             .default_value("0")
-            .conflicts_with("seeds")
+            .conflicts_with_all(["seeds", "state"])
             .help("The seed, which decides the order of threads and all random numbers");
-        Sweep::augment_args(command.arg(seed)).mut_args(|flag| match flag.get_id().as_str() {
-            "seeds" => flag.required(false).help("Play these seeds, as first..end, and show only those that fail"),
+        Memory::augment_args(Sweep::augment_args(command.arg(seed))).mut_args(|flag| match flag.get_id().as_str() {
+            "seeds" => flag.help("Play these seeds, as first..end, and show only those that fail"),
             "twice" => {
                 flag.help("Play each seed twice, and fail if the two differ. A run that fails is always played twice")
             }
@@ -51,7 +53,7 @@ impl Args for Seeds {
             "failures" => {
                 flag.help("Save the traces of failures here. --out, --junit and the flags for GitHub imply this")
             }
-            "json" => flag.help("Print the result of each seed as JSON"),
+            "json" => flag.help("Print the result of each seed as JSON, or with --state the summary"),
             _ => flag,
         })
     }
@@ -63,14 +65,16 @@ impl Args for Seeds {
 
 impl FromArgMatches for Seeds {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let flags = Sweep::augment_args(Command::new("sweep"));
+        let flags = Memory::augment_args(Sweep::augment_args(Command::new("sweep")));
         let is_given = |flag: &&Arg| matches.value_source(flag.get_id().as_str()) == Some(ValueSource::CommandLine);
         let given = flags.get_arguments().filter(is_given).filter_map(Arg::get_long);
+        let is_sweep = matches.contains_id("seeds") || matches.contains_id("state");
         Ok(Self {
             seed: *matches.get_one("seed").expect("it has a default"),
             twice: matches.get_flag("twice"),
             json: matches.get_flag("json"),
-            sweep: matches.contains_id("seeds").then(|| Box::from_arg_matches(matches)).transpose()?,
+            sweep: is_sweep.then(|| Box::from_arg_matches(matches)).transpose()?,
+            memory: Box::from_arg_matches(matches)?,
             given: given.filter(|flag| !["seeds", "twice", "json"].contains(flag)).map(String::from).collect(),
         })
     }
@@ -99,6 +103,13 @@ impl Seeds {
         sweep: &Sweep,
         job: Job,
     ) -> Result<Verdict, Error> {
+        if let Some(state) = self.memory.state() {
+            check_workers(&job).doing("use --state")?;
+            let mut outputs = sweep.outputs().filter(|(option, _)| *option != "--failures").chain([("--state", state)]);
+            outputs.try_for_each(|(option, path)| job.spare_inputs(option, path))?;
+            let code = self.memory.sweep_here::<S>(sweep, Arc::new(job), |finding| finding.anomaly == ERROR);
+            return code.map(Verdict::of_exit_code).map_err(usage);
+        }
         let options = Options { progress: false, ..sweep.options::<S>(Arc::new(job)).map_err(usage)? };
         let Options { seeds, shard, overrides: job, .. } = &options;
         let progress = Progress::new(shard.count(seeds), "seeds", options.time_limit);
@@ -107,8 +118,10 @@ impl Seeds {
             Scenario { twice, ..S::draw(seed, job) }
         });
         let mut verdicts = Vec::new();
+        let failed = Cell::new(0_u64);
         let mut show = |answer: &Answer| {
             verdicts.push(answer.verdict);
+            failed.update(|failed| failed + u64::from(answer.verdict != Verdict::Pass));
             progress.advance(1);
             match answer.verdict {
                 _ if self.json => progress.aside(|| print(&answer.json)),
@@ -137,7 +150,7 @@ impl Seeds {
             play_in_order(
                 scenarios,
                 options.jobs,
-                || tally.is_over(),
+                || tally.is_over() || self.memory.max_failures().is_some_and(|most| failed.get() >= most),
                 |scenario, (answer, cpu_us)| {
                     show(&answer)?;
                     if has_traces {

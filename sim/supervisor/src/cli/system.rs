@@ -22,6 +22,9 @@ use crate::worker;
 
 const WORKER_COMMAND: &str = "supervisor-worker";
 
+/// The anomaly of a scenario that could not be played at all.
+pub const ERROR: &str = "error";
+
 /// Only a program that calls [`run_as_worker`] may be started again. Another one would do whatever its `main` does.
 static HAS_WORKERS: AtomicBool = AtomicBool::new(false);
 
@@ -147,7 +150,7 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
             Err(error) => {
                 let finding = Finding {
                     checker: Self::NAME.into(),
-                    anomaly: "error".into(),
+                    anomaly: ERROR.into(),
                     message: error.to_string(),
                     ..Finding::nothing()
                 };

@@ -1,0 +1,218 @@
+//! Judges a state after a sweep or a merge. All formats are made from this review, and `--json` prints it as it is.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use engine_base::check;
+use serde::Serialize;
+
+use super::coverage::RareProbe;
+use super::directory::{PAGE, report_name, trace_name};
+use super::group::{Example, Group};
+use super::{Directory, Excuses, LastSweep};
+use crate::program;
+use crate::sweep::Shard;
+use crate::sweep::figures::{NEEDED_CHECKS, VACUOUS};
+use crate::verdict::Verdict;
+
+#[derive(Serialize)]
+pub(crate) struct Review {
+    pub(super) state: String,
+    pub(super) page: String,
+    pub(super) subject: String,
+    pub(super) revision: String,
+    /// How many seeds this sweep or merge has added.
+    pub(super) played: u64,
+    pub exit_code: u8,
+    /// Why the sweep fails, beside its groups.
+    pub(super) problems: Vec<String>,
+    pub(super) warnings: Vec<String>,
+    /// The most urgent first.
+    pub(super) groups: Vec<GroupRow>,
+    /// The latest first.
+    pub(super) revisions: Vec<RevisionRow>,
+    /// The comparisons of each checker in the latest revision.
+    pub(super) checks: BTreeMap<String, u64>,
+    /// How many universes of the latest revision have passed each probe.
+    pub(super) probes: BTreeMap<String, u64>,
+    pub(super) rare: Vec<RareProbe>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Status {
+    New,
+    Known,
+    NoLongerSeen,
+}
+
+#[derive(Serialize)]
+pub(super) struct GroupRow {
+    pub id: String,
+    pub name: String,
+    pub status: Status,
+    pub excuse: Option<String>,
+    pub count: u64,
+    /// The seeds of the revisions from its first to its last one.
+    pub played: u64,
+    pub rate: f64,
+    pub signatures: BTreeMap<String, u64>,
+    pub first_revision: String,
+    pub last_revision: String,
+    pub seed: u64,
+    pub outcome: Verdict,
+    pub trace: Option<String>,
+    pub report: Option<String>,
+    pub replay: String,
+}
+
+#[derive(Serialize)]
+pub(super) struct RevisionRow {
+    pub revision: String,
+    pub unix_ms: u64,
+    pub played: u64,
+    pub failed: u64,
+    pub lowest_seed: u64,
+    pub highest_seed: u64,
+}
+
+pub(super) fn replay_command(directory: &Path, id: &str, example: &Example) -> String {
+    match example.trace_bytes {
+        Some(_) => format!("{} replay {}", program::command(), directory.join(trace_name(id)).display()),
+        None => format!("{} --seed {}, with the options of the sweep", program::command(), example.seed),
+    }
+}
+
+impl GroupRow {
+    fn of(directory: &Directory, id: &str, group: &Group, excuses: &Excuses) -> Self {
+        let (name, signatures) = (group.symptom.name(), group.failures.totals());
+        let revisions = directory.state.revisions.values().filter(|revision| group.spans(revision));
+        let played: u64 = revisions.map(|revision| revision.played.total()).sum();
+        let count: u64 = signatures.values().sum();
+        let path = |name: String| directory.path.join(name).display().to_string();
+        Self {
+            id: id.into(),
+            status: match (group.is_open(), group.is_new) {
+                (true, true) => Status::New,
+                (true, false) => Status::Known,
+                (false, _) => Status::NoLongerSeen,
+            },
+            excuse: excuses.reason(id, &name).map(String::from),
+            name,
+            count,
+            played,
+            rate: count as f64 / played.max(1) as f64,
+            signatures,
+            first_revision: group.first.revision.clone(),
+            last_revision: group.last.revision.clone(),
+            seed: group.example.seed,
+            outcome: group.example.outcome.clone(),
+            trace: group.example.trace_bytes.map(|_| path(trace_name(id))),
+            report: directory.has_report(id).then(|| path(report_name(id))),
+            replay: replay_command(&directory.path, id, &group.example),
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.status != Status::NoLongerSeen
+    }
+
+    pub fn fails_the_sweep(&self) -> bool {
+        self.is_open() && self.excuse.is_none()
+    }
+}
+
+impl Review {
+    /// `sweeps` are those that are judged. With `partial`, missing shards are no problem.
+    pub(super) fn of(
+        directory: &Directory,
+        played: u64,
+        sweeps: &[LastSweep],
+        partial: bool,
+        excuses: &Excuses,
+    ) -> Self {
+        let state = &directory.state;
+        let mut groups: Vec<_> =
+            state.groups.iter().map(|(id, group)| GroupRow::of(directory, id, group, excuses)).collect();
+        groups.sort_by_key(|group| {
+            let closed_after = (!group.is_open()).then(|| Reverse(state.groups[&group.id].last.unix_ms));
+            (!group.fails_the_sweep(), group.status, closed_after, Reverse(group.count))
+        });
+        let names = |is_open: bool| -> Vec<&str> {
+            groups
+                .iter()
+                .filter(|group| group.is_open() == is_open)
+                .flat_map(|group| [&*group.id, &*group.name])
+                .collect()
+        };
+        let revisions = state.revisions.iter().map(|(name, revision)| RevisionRow {
+            revision: name.clone(),
+            unix_ms: revision.unix_ms.max,
+            played: revision.played.total(),
+            failed: revision.failed.total(),
+            lowest_seed: revision.seeds.min,
+            highest_seed: revision.seeds.max,
+        });
+        let mut review = Self {
+            state: directory.path.display().to_string(),
+            page: directory.path.join(PAGE).display().to_string(),
+            subject: state.subject.clone(),
+            revision: state.coverage.stamp.revision.clone(),
+            played,
+            exit_code: 0,
+            problems: Vec::new(),
+            warnings: excuses.warnings(&names(true), &names(false)),
+            groups,
+            revisions: revisions.collect(),
+            checks: state.coverage.checks.totals(),
+            probes: state.coverage.probes.totals(),
+            rare: state.coverage.rare(),
+        };
+        review.revisions.sort_by_key(|revision| Reverse(revision.unix_ms));
+        review.judge(sweeps, partial);
+        review
+    }
+
+    pub(super) fn silent_probes(&self) -> Vec<&str> {
+        let silent = self.probes.iter().filter(|(name, reached)| **reached == 0 && !name.starts_with(check::PREFIX));
+        silent.map(|(name, _)| name.as_str()).collect()
+    }
+
+    fn judge(&mut self, sweeps: &[LastSweep], partial: bool) {
+        let failing = self.groups.iter().filter(|group| group.fails_the_sweep());
+        let mut codes: BTreeSet<u8> = failing.map(|group| group.outcome.exit_code()).collect();
+        let missing = missing_shards(sweeps);
+        if self.revisions.is_empty() || (!sweeps.is_empty() && sweeps.iter().all(|sweep| !sweep.has_worked)) {
+            self.problems.push("vacuous: no new seed was played".into());
+        } else if missing.is_empty() {
+            let untested =
+                NEEDED_CHECKS.iter().filter(|(name, _)| codes.is_empty() && self.checks.get(*name) == Some(&0));
+            self.problems.extend(untested.map(|(_, why)| format!("vacuous: {why}")));
+            let silent = self.silent_probes();
+            if sweeps.iter().any(|sweep| sweep.requires_probes) && !silent.is_empty() {
+                self.problems.push(format!(
+                    "vacuous: {} probes were never passed: {}",
+                    silent.len(),
+                    silent.join(", ")
+                ));
+            }
+        }
+        if codes.is_empty() && !self.problems.is_empty() {
+            codes.insert(VACUOUS);
+        }
+        if !partial && !missing.is_empty() {
+            self.problems.push(format!("missing shards: {}", missing.join(", ")));
+            codes.insert(1);
+        }
+        self.exit_code = if codes.len() > 1 { 1 } else { codes.pop_first().unwrap_or(0) };
+    }
+}
+
+/// Directories of an earlier number of shards may be left over, so the most complete division counts.
+fn missing_shards(sweeps: &[LastSweep]) -> Vec<String> {
+    let present: BTreeSet<Shard> = sweeps.iter().filter(|sweep| sweep.has_worked).map(|sweep| sweep.shard).collect();
+    let divisions: BTreeSet<u64> = present.iter().map(|shard| shard.of()).collect();
+    let missing = |of| Shard::all(of).filter(|shard| !present.contains(shard)).map(String::from).collect::<Vec<_>>();
+    divisions.into_iter().map(missing).min_by_key(Vec::len).unwrap_or_default()
+}

@@ -1,0 +1,146 @@
+//! Says which failures probably have one cause.
+//!
+//! The [signature](Verdict::signature) of a verdict is too fine for wrong data: the workload, and not the bug, decides which checker
+//! sees it, and as which anomaly. It is too coarse for panics, of which it has only the file. So a panic is also known by the first
+//! words of its message and by its line. A [group](super::group) follows that line when the source changes.
+
+use serde::{Deserialize, Serialize};
+
+use crate::verdict::{Finding, Verdict};
+use crate::worker;
+
+/// The checkers that judge what clients have read.
+const HISTORY_CHECKERS: [&str; 15] = [
+    "aborted-reads",
+    "answers",
+    "append",
+    "bank",
+    "dialogues",
+    "isolation",
+    "linearizability",
+    "lists",
+    "queue",
+    "rules",
+    "schemas",
+    "snapshot",
+    "sql",
+    "tables",
+    "timestamps",
+];
+
+/// A line with one of these words says why a program has ended.
+const ALARMS: [&str; 3] = ["panic", "fatal", "assert"];
+
+const MOST_WORDS: usize = 8;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Symptom {
+    /// Like `safety/raft/log-matching`, or `panic/src/log.rs`.
+    pub kind: String,
+    /// The start of a crash's message, without its data.
+    pub words: String,
+    /// The line of a panic.
+    pub line: Option<u32>,
+}
+
+impl Symptom {
+    /// `None` for a pass.
+    pub fn of(outcome: &Verdict) -> Option<Self> {
+        let Finding { checker, anomaly, message, evidence, .. } = outcome.finding()?;
+        let kind = match outcome {
+            Verdict::Safety(_) if HISTORY_CHECKERS.contains(&checker.as_str()) => "safety/wrong-answer".into(),
+            _ => format!("{}/{checker}/{anomaly}", outcome.class()),
+        };
+        // What a worker has printed may be of earlier universes.
+        let has_own_words = match outcome {
+            Verdict::Panic(_) => !worker::was_lost(outcome),
+            Verdict::Safety(_) => checker == "exec",
+            _ => false,
+        };
+        if !has_own_words {
+            return Some(Self { kind, words: String::new(), line: None });
+        }
+        let panic = std::iter::once(message).chain(evidence).find_map(|text| Self::of_panic(text));
+        Some(panic.unwrap_or_else(|| {
+            let alarm = evidence.iter().find_map(|line| {
+                let lower = line.to_ascii_lowercase();
+                ALARMS.iter().filter_map(|alarm| lower.find(alarm)).min().map(|start| &line[start..])
+            });
+            Self { kind, words: words(alarm.unwrap_or(evidence.last().unwrap_or(message))), line: None }
+        }))
+    }
+
+    /// Reads what Rust prints, like `panicked at src/log.rs:12:5: no entry 7`.
+    fn of_panic(text: &str) -> Option<Self> {
+        let mut parts = text.split_once("panicked at ")?.1.splitn(4, ':');
+        let (file, line) = (parts.next()?, parts.next()?.parse().ok()?);
+        // The path of a dependency begins with folders of the machine that has built it.
+        let start = file.rmatch_indices('/').nth(2).filter(|_| file.starts_with('/')).map_or(0, |(slash, _)| slash + 1);
+        Some(Self {
+            kind: format!("panic/{}", &file[start..]),
+            words: words(parts.nth(1).unwrap_or_default()),
+            line: Some(line),
+        })
+    }
+
+    pub fn name(&self) -> String {
+        if self.words.is_empty() { self.kind.clone() } else { format!("{}: {}", self.kind, self.words) }
+    }
+
+    /// Whether two failures of one build belong together. One line can panic with many messages.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.line == other.line && (self.line.is_some() || self.words == other.words)
+    }
+
+    /// Whether two failures of different builds may belong together.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.words == other.words
+    }
+}
+
+/// Leaves out what differs from seed to seed: numbers, paths, quoted words, and all after a string or a structure begins.
+fn words(message: &str) -> String {
+    let message = message.replace("assertion `left == right` failed", "assertion failed");
+    let end = ["\"", "{", " [", " left: "].iter().filter_map(|data| message.find(data)).min().unwrap_or(message.len());
+    let is_data = |word: &str| {
+        word.starts_with('\'')
+            || word.contains(|sign: char| sign.is_numeric() || sign.is_control() || "/#".contains(sign))
+    };
+    let words: Vec<&str> = message[..end].split_whitespace().filter(|word| !is_data(word)).take(MOST_WORDS).collect();
+    words.join(" ").trim_end_matches([':', ',']).chars().take(100).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(class: fn(Finding) -> Verdict, checker: &str, message: &str, evidence: &[&str]) -> String {
+        let evidence = evidence.iter().map(ToString::to_string).collect();
+        let finding = Finding {
+            checker: checker.into(),
+            anomaly: "x".into(),
+            message: message.into(),
+            evidence,
+            ..Finding::nothing()
+        };
+        Symptom::of(&class(finding)).unwrap().name()
+    }
+
+    #[test]
+    fn a_name_has_nothing_of_the_seed_the_workload_or_the_machine() {
+        let panic = |message| name(Verdict::Panic, "engine", message, &[]);
+        assert_eq!(
+            panic("panicked at a/b/src/log.rs:12:5: n3 lacks entry 7: [1, 2]"),
+            "panic/a/b/src/log.rs: lacks entry"
+        );
+        assert_eq!(panic("panicked at /home/me/redb/src/db.rs:1:1: no key \"k\""), "panic/redb/src/db.rs: no key");
+        assert_eq!(name(Verdict::Safety, "bank", "", &[]), name(Verdict::Safety, "append", "", &[]));
+        assert_eq!(name(Verdict::Safety, "raft", "term 3", &[]), "safety/raft/x");
+        assert_eq!(name(Verdict::Safety, "exec", "", &["hello", "KeyError: 'k'"]), "safety/exec/x: KeyError");
+        assert_eq!(
+            name(Verdict::Panic, "server", "", &["Mon n1 PANIC: bad page 7", "exit"]),
+            "panic/server/x: PANIC: bad page"
+        );
+    }
+}
