@@ -294,19 +294,28 @@ impl Machine {
 
     /// Adds an event to the digest and to the story. The digest also covers the time, and how much the disk has done.
     pub fn record(&self, text: String) {
+        let bytes = text.into_bytes();
+        self.record_lazily(&[&bytes], || String::from_utf8_lossy(&bytes).into_owned());
+    }
+
+    /// Like [`Machine::record`]. The digest takes `contents`, and the text is written only if somebody reads it.
+    #[doc(hidden)]
+    pub fn record_lazily(&self, contents: &[&[u8]], text: impl Fn() -> String) {
         self.branch_if_due();
         let (at_ns, disk) = (tasks::now_ns(), self.disk.counters());
         let mut digest = self.digest.borrow_mut();
         digest.event(0, &[at_ns, disk.operations, disk.bytes_written]);
-        digest.bytes(text.as_bytes());
+        for bytes in contents {
+            digest.bytes(bytes);
+        }
         if let Some(mut dice) = Fork::take_if_due(&self.fork, digest.events()) {
             tasks::reseed(dice.draw());
             self.disk.reseed(dice.draw());
             self.dice.replace(Some(dice));
         }
-        tracing::info!("{text}");
+        tracing::info!("{}", text());
         if let Some(story) = &self.story {
-            story.borrow_mut().push(Note { at_ns, event: digest.events(), text });
+            story.borrow_mut().push(Note { at_ns, event: digest.events(), text: text() });
         }
     }
 

@@ -1,6 +1,7 @@
 //! A client and its connection. It sends messages in pieces, is the host of the connection, and compares the answers.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::pin::pin;
 use std::rc::Rc;
@@ -9,13 +10,14 @@ use std::sync::atomic::AtomicU64;
 use std::task::{Context, Waker};
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use engine::database::Session;
+use engine::sql::Output;
 use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Frontend, Greeting, Sasl, Status};
 use engine_postgres::monitor::Monitor;
-use engine_postgres::{Admission, Connection, Effect, Embedded, Guard, Patience};
+use engine_postgres::{Admission, Canceller, Connection, Effect, Embedded, Guard, Patience, Response};
 use sim_core::machine::Machine;
 
 use super::maintenance::Maintenance;
+use super::node::SingleNode;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
 use super::{CHECKER, SPLIT};
@@ -23,6 +25,8 @@ use crate::hardware::draw::{Dice, below, chance};
 
 /// What a login is bound to. The bytes of a simulated connection are not really encrypted.
 pub const CERTIFICATE_HASH: &[u8] = b"the certificate";
+/// With it, a client can cancel the work of its session.
+const SECRET: i32 = 0;
 
 /// How statements without parameters are sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,19 +37,29 @@ pub enum Style {
     Extended,
 }
 
+/// What answers the calls of a connection.
+pub enum Host {
+    Embedded(Box<Embedded<Store>>, Maintenance),
+    Node(Rc<RefCell<SingleNode>>),
+}
+
 pub struct Client {
     machine: Rc<Machine>,
     id: u64,
     connection: Connection,
-    node: Embedded<Store>,
+    host: Host,
+    /// What the host has answered, and the connection has not awaited yet.
+    parts: VecDeque<Output>,
+    response: Option<Response>,
+    /// `None` until the connection has a session.
+    canceller: Option<Canceller>,
     cuts: Dice,
     split_ppm: u32,
-    maintenance: Maintenance,
     /// What the server has sent, and the client has not decoded yet.
     received: BytesMut,
     has_ended: bool,
-    /// The last thing that the client has said, and the answer.
-    exchange: [String; 2],
+    /// The last thing that the client has said, and the bytes of the answer. Few are ever shown, so they are no texts.
+    exchange: (Box<dyn Debug>, BytesMut),
     /// The settings that the server has reported.
     pub settings: BTreeMap<String, String>,
     /// The last description of rows.
@@ -55,25 +69,20 @@ pub struct Client {
 }
 
 impl Client {
-    pub fn new(
-        machine: Rc<Machine>,
-        session: Session<Store>,
-        id: u64,
-        cuts: Dice,
-        split_ppm: u32,
-        maintenance: Maintenance,
-    ) -> Self {
+    pub fn new(machine: Rc<Machine>, host: Host, id: u64, cuts: Dice, split_ppm: u32) -> Self {
         Self {
             machine,
             id,
             connection: Connection::remote(),
-            node: Embedded::new(session).expect("a new session takes the dialect"),
+            host,
+            parts: VecDeque::new(),
+            response: None,
+            canceller: None,
             cuts,
             split_ppm,
-            maintenance,
             received: BytesMut::new(),
             has_ended: false,
-            exchange: Default::default(),
+            exchange: (Box::new("nothing"), BytesMut::new()),
             settings: BTreeMap::new(),
             columns: Vec::new(),
             error: None,
@@ -98,7 +107,7 @@ impl Client {
         let mut bytes = BytesMut::new();
         message.encode(&mut bytes);
         self.send(&bytes);
-        self.answer(message)
+        self.answer(&bytes, message.clone())
     }
 
     pub fn patience(&self) -> Patience {
@@ -110,7 +119,7 @@ impl Client {
         self.check(self.patience() == expected, || format!("the patience {expected:?}"))?;
         self.connection.time_out();
         self.serve();
-        Ok(self.answer(&"nothing for too long"))
+        Ok(self.answer(&[], "nothing for too long"))
     }
 
     /// Shows the connection to a monitor. It notices a signal when its client next says something.
@@ -143,34 +152,49 @@ impl Client {
             self.check(self.received[..] == *b"N", || "the letter N".into())?;
             self.received.advance(1);
         }
-        let answer = self.answer(greeting);
+        let answer = self.answer(&bytes, greeting.clone());
         self.compare(&answer, expected)
     }
 
     pub fn ask(&mut self, messages: &[Frontend]) -> Vec<Said> {
-        self.send(&encode(messages));
-        self.answer(&messages)
+        let bytes = encode(messages);
+        self.send(&bytes);
+        self.answer(&bytes, messages.to_vec())
     }
 
     /// Sends bytes that need not be messages.
     pub fn babble(&mut self, bytes: &[u8]) -> Vec<Said> {
         self.send(bytes);
-        self.answer(&Bytes::copy_from_slice(bytes))
+        self.answer(bytes, Bytes::copy_from_slice(bytes))
     }
 
     /// What the server says unasked. As in a server, the connection goes on only if it wants to be woken.
     pub fn listen(&mut self) -> Vec<Said> {
-        if pin!(self.connection.notified()).poll(&mut Context::from_waker(Waker::noop())).is_ready() {
-            self.serve();
+        if pin!(self.connection.notified()).poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+            self.exchange = (Box::new("nothing"), BytesMut::new());
+            return Vec::new();
         }
-        self.answer(&"nothing")
+        self.serve();
+        self.answer(&[], "nothing")
+    }
+
+    /// Asks to cancel the work of the session, and returns whether that has an effect.
+    pub fn cancel(&self, knows_secret: bool) -> bool {
+        self.machine.record(format!(
+            "client {} cancels with the {} secret",
+            self.id,
+            if knows_secret { "right" } else { "wrong" }
+        ));
+        self.canceller
+            .as_ref()
+            .is_some_and(|canceller| canceller.cancel(if knows_secret { SECRET } else { SECRET + 1 }))
     }
 
     /// Closes the connection without a word.
     pub fn hang_up(mut self) -> Result<(), Wrong> {
         self.connection.close();
         self.serve();
-        let answer = self.answer(&"nothing, and hangs up");
+        let answer = self.answer(&[], "nothing, and hangs up");
         self.compare(&answer, &[Said::End])
     }
 
@@ -178,7 +202,7 @@ impl Client {
     pub fn shut_down(&mut self) -> Vec<Said> {
         self.connection.shut_down("the server stops");
         self.serve();
-        self.answer(&"nothing, and the server stops")
+        self.answer(&[], "nothing, and the server stops")
     }
 
     pub fn compare(&self, answer: &[Said], expected: &[Said]) -> Result<(), Wrong> {
@@ -197,7 +221,7 @@ impl Client {
         if is_right {
             return Ok(());
         }
-        let [sent, answer] = &self.exchange;
+        let [sent, answer] = self.shown_exchange();
         let mut evidence =
             vec![format!("sent:     {sent}"), format!("answer:   {answer}"), format!("expected: {}", expected())];
         evidence
@@ -219,39 +243,55 @@ impl Client {
 
     /// Does what the connection asks for, until it waits for the client or has ended.
     fn serve(&mut self) {
-        let mut has_called = false;
         while !self.has_ended {
             match self.connection.next_effect() {
                 Effect::Read => return,
                 Effect::Write(bytes) => self.received.extend_from_slice(&bytes),
                 Effect::Admit => {
-                    let numbers = Arc::new(AtomicU64::new(1));
-                    self.connection.admit(Admission { client: self.id, numbers, secret: 0 });
+                    let numbers = match &self.host {
+                        Host::Embedded(..) => Arc::new(AtomicU64::new(1)),
+                        Host::Node(node) => Arc::clone(&node.borrow().numbers),
+                    };
+                    self.canceller =
+                        Some(self.connection.admit(Admission { client: self.id, numbers, secret: SECRET }));
                 }
                 Effect::Call(call) => {
-                    self.maintenance.run_by_chance(&self.machine, &mut self.cuts);
-                    let response = self.node.answer(call).expect("the disk has no faults");
-                    self.connection.receive_response(response);
-                    has_called = true;
+                    self.response = Some(match &mut self.host {
+                        Host::Embedded(session, maintenance) => {
+                            maintenance.run_by_chance(&self.machine, &mut self.cuts);
+                            session.answer(call).expect("the disk has no faults")
+                        }
+                        Host::Node(node) => node.borrow_mut().answer(call, &mut self.parts),
+                    });
                 }
                 Effect::Encrypt => self.connection.encrypted(Some(CERTIFICATE_HASH.into())),
                 // Each call is answered at once, so nothing runs that could be cancelled.
-                Effect::Cancel | Effect::CancelOther(_) | Effect::RefuseParts | Effect::Leave(_) => {}
+                Effect::Cancel | Effect::CancelOther(_) => {}
+                Effect::RefuseParts => self.parts.clear(),
+                Effect::Leave(request) => {
+                    if let Host::Node(node) = &self.host {
+                        node.borrow_mut().leave(request);
+                    }
+                }
+                Effect::Await if let Some(part) = self.parts.pop_front() => self.connection.receive_part(part),
                 Effect::Await => {
-                    assert!(std::mem::take(&mut has_called), "a connection awaits only the answer to a call");
+                    let response = self.response.take().expect("a connection awaits only the answer to a call");
+                    self.connection.receive_response(response);
                 }
                 Effect::End(_) => self.has_ended = true,
             }
         }
     }
 
-    /// Decodes all that the server has sent since the client has said `sent`.
-    fn answer(&mut self, sent: &dyn Debug) -> Vec<Said> {
+    /// Decodes all that the server has sent since the client has said `sent`, as these `bytes`.
+    fn answer(&mut self, bytes: &[u8], sent: impl Debug + 'static) -> Vec<Said> {
+        self.exchange = (Box::new(sent), self.received.clone());
         let mut answer = Vec::new();
         while let Some(message) = Backend::decode(&mut self.received).expect("the server sends valid messages") {
             match &message {
                 Backend::ParameterStatus { name, value } => drop(self.settings.insert(name.clone(), value.clone())),
                 Backend::RowDescription(columns) => self.columns.clone_from(columns),
+                Backend::NoData => self.columns.clear(),
                 Backend::Error(fields) => self.error = Some(fields.clone()),
                 _ => {}
             }
@@ -262,9 +302,18 @@ impl Client {
         }
         assert!(self.received.is_empty(), "the server sends whole messages before it waits");
         answer.extend(self.has_ended.then_some(Said::End));
-        self.exchange = [format!("{sent:?}"), shown(&answer)];
-        self.machine.record(format!("client {} says {} and gets {}", self.id, self.exchange[0], self.exchange[1]));
+        self.machine.record_lazily(&[bytes, &self.exchange.1], || {
+            let [sent, answer] = self.shown_exchange();
+            format!("client {} says {sent} and gets {answer}", self.id)
+        });
         answer
+    }
+
+    fn shown_exchange(&self) -> [String; 2] {
+        let mut bytes = self.exchange.1.clone();
+        let messages = std::iter::from_fn(|| Backend::decode(&mut bytes).ok()?);
+        let answer: Vec<Said> = messages.filter_map(Said::of).chain(self.has_ended.then_some(Said::End)).collect();
+        [format!("{:?}", self.exchange.0), shown(&answer)]
     }
 }
 

@@ -7,6 +7,7 @@
 mod client;
 mod dialogues;
 mod maintenance;
+mod node;
 mod said;
 mod scene;
 
@@ -221,6 +222,7 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
                 split_ppm: options.split_ppm,
                 maintenance_ppm: options.maintenance_ppm.unwrap_or(0),
                 clients: 0,
+                node: None,
             };
             topic.hold(&mut scene, steps).map_err(|wrong| {
                 Verdict::Safety(machine.finding(CHECKER, topic.name(), wrong.message, wrong.evidence))

@@ -1,13 +1,16 @@
 //! What a dialogue has at hand: the database, its dice, and new connections.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use engine::storage::AnyStorage;
+use engine_postgres::Embedded;
 use engine_postgres::message::{Greeting, Status};
 use sim_core::machine::Machine;
 
-use super::client::{Client, Style};
+use super::client::{Client, Host, Style};
 use super::maintenance::Maintenance;
+use super::node::SingleNode;
 use super::said::{Said, Wrong};
 use crate::hardware::draw::{Dice, Draw as _, below};
 use crate::orrery::NodeDisk;
@@ -27,9 +30,21 @@ pub struct Scene {
     pub maintenance_ppm: u32,
     /// How many connections the dialogue has opened.
     pub clients: u64,
+    /// With a node, new connections go there, and not to `database`.
+    pub node: Option<Rc<RefCell<SingleNode>>>,
 }
 
 impl Scene {
+    /// On the node of a dialogue, each statement with more steps is a job.
+    pub const MOST_STEPS_AT_ONCE: u64 = 60;
+
+    /// Moves the dialogue to an empty node of its own.
+    pub fn start_node(&mut self) -> Rc<RefCell<SingleNode>> {
+        let steps_at_once = self.choose(&[0, 3, Self::MOST_STEPS_AT_ONCE]);
+        let node = SingleNode::start(steps_at_once, 1 + self.below(4), self.choose(&[0, 1 << 20]));
+        Rc::clone(self.node.insert(Rc::new(RefCell::new(node))))
+    }
+
     pub fn below(&mut self, bound: usize) -> usize {
         self.machine.renew_after_branch(&mut self.dice);
         below(&mut self.dice, bound as u64) as usize
@@ -50,9 +65,22 @@ impl Scene {
     /// A connection on which nothing was said yet.
     pub fn dial(&mut self) -> Client {
         self.clients += 1;
+        self.dial_as(self.clients)
+    }
+
+    /// Like [`Scene::dial`], with the id that its session will have.
+    pub fn dial_as(&mut self, id: u64) -> Client {
         let cuts = Dice::of([self.cuts.draw(), 0, 0, 0]);
-        let maintenance = Maintenance { database: self.database.clone(), ppm: self.maintenance_ppm };
-        Client::new(Rc::clone(&self.machine), self.database.session(), self.clients, cuts, self.split_ppm, maintenance)
+        let host = if let Some(node) = &self.node {
+            Host::Node(Rc::clone(node))
+        } else {
+            let session = Embedded::new(self.database.session()).expect("a new session takes the dialect");
+            Host::Embedded(
+                Box::new(session),
+                Maintenance { database: self.database.clone(), ppm: self.maintenance_ppm },
+            )
+        };
+        Client::new(Rc::clone(&self.machine), host, id, cuts, self.split_ppm)
     }
 
     /// A session with these settings. Unless they name a user, it is that of the superuser.

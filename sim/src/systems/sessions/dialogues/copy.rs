@@ -34,6 +34,9 @@ struct Format {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    if scene.one_in(2) {
+        scene.start_node();
+    }
     let table = format!("rows{}", scene.id);
     let mut client = scene.connect(&[])?;
     // COPY leaves a generated column out.

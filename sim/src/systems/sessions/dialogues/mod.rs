@@ -1,28 +1,26 @@
-//! The topics of dialogues, one in each file. A file draws what a client says, and has a small model of PostgreSQL that
+//! The topics of dialogues. A module draws what a client says, and has a small model of PostgreSQL that
 //! says what the answer must be. No model shares code with the engine.
 
 mod algebra;
 mod constraints;
 mod copy;
-mod cursors;
 mod limits;
 mod locks;
 mod logins;
 mod monitoring;
-mod notifications;
 mod policies;
-mod prepared;
 mod privileges;
 mod queries;
 mod races;
 mod rows;
 mod schemas;
+mod session;
 mod startup;
-mod transactions;
 mod values;
 
 use serde::{Deserialize, Serialize};
 
+use self::session::Feature;
 use super::said::Wrong;
 use super::scene::Scene;
 
@@ -56,20 +54,20 @@ impl Topic {
         (Self::Algebra, 10),
         (Self::Constraints, 6),
         (Self::Copy, 2),
-        (Self::Cursors, 4),
+        (Self::Cursors, 0),
         (Self::Limits, 1),
         (Self::Locks, 2),
         (Self::Logins, 1),
         (Self::Monitoring, 1),
-        (Self::Notifications, 2),
+        (Self::Notifications, 0),
         (Self::Policies, 3),
-        (Self::Prepared, 2),
-        (Self::Privileges, 2),
+        (Self::Prepared, 0),
+        (Self::Privileges, 0),
         (Self::Queries, 2),
         (Self::Races, 10),
         (Self::Schemas, 4),
         (Self::Startup, 1),
-        (Self::Transactions, 4),
+        (Self::Transactions, 0),
         (Self::Values, 1),
     ];
 
@@ -99,22 +97,22 @@ impl Topic {
 
     /// Holds a dialogue, up to the first wrong answer.
     pub(super) fn hold(self, scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-        let hold = match self {
+        let hold: fn(&mut Scene, u8) -> Result<(), Wrong> = match self {
             Self::Constraints => constraints::hold,
             Self::Copy => copy::hold,
-            Self::Cursors => cursors::hold,
+            Self::Cursors => |scene, steps| session::hold(scene, steps, Some(Feature::Cursors)),
             Self::Limits => limits::hold,
             Self::Locks => locks::hold,
             Self::Logins => logins::hold,
             Self::Monitoring => monitoring::hold,
-            Self::Notifications => notifications::hold,
+            Self::Notifications => |scene, steps| session::hold(scene, steps, Some(Feature::Notifications)),
             Self::Policies => policies::hold,
-            Self::Prepared => prepared::hold,
+            Self::Prepared => |scene, steps| session::hold(scene, steps, Some(Feature::Prepared)),
             Self::Privileges => privileges::hold,
             Self::Queries => queries::hold,
             Self::Schemas => schemas::hold,
             Self::Startup => startup::hold,
-            Self::Transactions => transactions::hold,
+            Self::Transactions => |scene, steps| session::hold(scene, steps, None),
             Self::Values => values::hold,
             Self::Algebra => algebra::hold,
             Self::Races => races::hold,

@@ -91,6 +91,7 @@ impl Observer for Silent {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    scene.start_node();
     let (id, monitor) = (scene.id, Monitor::new(Arc::new(Silent)));
     let mut owner = scene.connect(&[])?;
     owner.set_up(&format!("CREATE USER clerk{id}; CREATE USER manager{id} IN ROLE clerk{id}"))?;

@@ -340,6 +340,7 @@ fn keys(rows: &[Row]) -> Vec<Said> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    scene.start_node();
     let id = scene.id.to_string();
     let own = |sql: &str| sql.replace('@', &id);
     let (mut model, mut superuser) = (Model::default(), scene.connect(&[])?);

@@ -1,0 +1,120 @@
+//! A cluster of one node in memory, for the dialogues about what only a server does.
+//!
+//! The embedded database plans each statement anew, and returns each result whole. A node shares its plans between sessions,
+//! runs long statements again as jobs, and passes their rows on in parts. Here a job runs to its end at once, and its parts wait
+//! until the connection asks for them. So each answer is still certain.
+
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use engine::disk::MemDisk;
+use engine::knob::{self, Knob};
+use engine::node::protocol::Request;
+use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
+use engine::raft::{self, Role};
+use engine::sql::Output;
+use engine::sql::monitor::NodeFacts;
+use engine::storage::Memory;
+use engine_postgres::{Call, Response};
+
+const SOUND: &str = "a node in memory has no faults";
+/// No statement of a dialogue waits for another session, so none needs nearly so many ticks.
+const PATIENCE_TICKS: usize = 1_000;
+const TIME_MS: u64 = 1_700_000_000_000;
+
+pub struct SingleNode {
+    node: Node<MemDisk, Memory>,
+    ready: Ready,
+    /// The numbers of requests and transactions, which all connections share.
+    pub numbers: Arc<AtomicU64>,
+    /// The knobs that were changed for this node, with the values that they get back.
+    knobs: Vec<(&'static Knob, usize)>,
+}
+
+impl SingleNode {
+    /// A statement with more than `steps_at_once` becomes a job, whose parts have at most `part_rows`.
+    pub fn start(steps_at_once: u64, part_rows: usize, result_cache_bytes: usize) -> Self {
+        let knobs = vec![set_knob("node.result_part", 0), set_knob("executor.batch", part_rows)];
+        let disk = MemDisk::new();
+        node::format(&disk).expect(SOUND);
+        let gateway = GatewayOptions { steps_at_once, ..engine_postgres::gateway_options() };
+        let raft = raft::Options::default();
+        let config =
+            Config { id: 1, peers: [].into(), raft, gateway, flush_every: u64::MAX, retention: None, buggify: 0 };
+        let mut node = Node::open(config, disk, 0, |_| Ok(Memory::new())).expect(SOUND);
+        node.tell_time(TIME_MS);
+        node.cache_results(result_cache_bytes);
+        let mut host = Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), knobs };
+        while host.node.raft().role() != Role::Leader {
+            host.node.step(Input::Tick).expect(SOUND);
+            host.run_turns(None);
+        }
+        host
+    }
+
+    pub fn position(&self) -> u64 {
+        self.node.machine().applied()
+    }
+
+    /// Runs a call to its end. The rows that come before the response go to `parts`.
+    pub fn answer(&mut self, call: Call, parts: &mut VecDeque<Output>) -> Response {
+        let mut parts = call.takes_parts.then_some(parts);
+        call.submit(&mut self.node).expect(SOUND);
+        for _ in 0..PATIENCE_TICKS {
+            if let Some(response) = self.run_turns(parts.as_deref_mut()) {
+                return response;
+            }
+            self.node.step(Input::Tick).expect(SOUND);
+        }
+        panic!("a statement waits, although no other session may hold its locks");
+    }
+
+    pub fn leave(&mut self, request: Request) {
+        self.node.step(Input::Client(request)).expect(SOUND);
+        self.run_turns(None);
+    }
+
+    /// Goes on until the node has nothing to do.
+    fn run_turns(&mut self, mut parts: Option<&mut VecDeque<Output>>) -> Option<Response> {
+        let Self { node, ready, .. } = self;
+        let (mut response, mut has_work) = (None, true);
+        while has_work {
+            has_work = node.ready(ready).expect(SOUND) || !ready.jobs.is_empty() || node.wants_facts();
+            for reply in ready.replies.drain(..) {
+                assert!(response.replace(Response::collect(node, reply)).is_none(), "a call has one reply");
+            }
+            for job in ready.jobs.drain(..) {
+                let done = match &mut parts {
+                    None => job.run(&node.replica(), &|| {}),
+                    Some(parts) => job.stream(&node.replica(), &mut |part| {
+                        parts.push_back(part);
+                        ControlFlow::Continue(())
+                    }),
+                };
+                node.step(Input::Done(Box::new(done))).expect(SOUND);
+            }
+            if node.wants_facts() {
+                node.tell_facts(&NodeFacts::default()).expect(SOUND);
+            }
+        }
+        response
+    }
+}
+
+impl Drop for SingleNode {
+    fn drop(&mut self) {
+        for (knob, value) in &self.knobs {
+            knob.set(*value);
+        }
+    }
+}
+
+/// Returns the knob with its earlier value.
+fn set_knob(name: &str, value: usize) -> (&'static Knob, usize) {
+    let knob = knob::all().into_iter().find(|knob| knob.name == name).expect("the engine has the knob");
+    let earlier = knob.value.get();
+    knob.set(value);
+    (knob, earlier)
+}
