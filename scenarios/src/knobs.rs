@@ -14,6 +14,10 @@ use crate::validate::{Error, error};
 /// Values by the names of knobs.
 pub type Knobs = BTreeMap<String, usize>;
 
+/// Switches the [step checks](engine::check) off. They find far more than they cost, so only one of eight draws skips them. Those
+/// runs show what the checks hide by filling caches.
+const SKIP_CHECKS: &str = "check.skip";
+
 /// Draws values down to the smallest. Each knob has a random stream of its own, so a new one changes no other.
 pub fn draw(seed: u64) -> Knobs {
     draw_from(|name| stream(seed, name, 0))
@@ -25,6 +29,7 @@ pub fn draw_from<R: Rng>(stream_of: impl Fn(&str) -> R) -> Knobs {
     for knob in knob::all() {
         let mut random = stream_of(knob.name);
         let value = match random.next_u32() % 4 {
+            _ if knob.name == SKIP_CHECKS => usize::from(random.next_u32().is_multiple_of(8)),
             0 => knob.least,
             // Every number of bits has the same chance, because small values expose more than large ones.
             1 => {
@@ -76,7 +81,8 @@ mod tests {
             assert!(values.contains(&knob.least), "{}", knob.name);
             assert!(values.iter().all(|&value| (knob.least..=knob.default).contains(&value)), "{}", knob.name);
             // About half of the runs have the default.
-            assert!((60..140).contains(&values.len()), "{}: {}", knob.name, values.len());
+            let changed = if knob.name == SKIP_CHECKS { 160..190 } else { 60..140 };
+            assert!(changed.contains(&values.len()), "{}: {}", knob.name, values.len());
         }
         assert!(drawn.iter().all(|knobs| validate(knobs).is_ok()));
     }
