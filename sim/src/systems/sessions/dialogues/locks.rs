@@ -6,7 +6,7 @@ use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::Scene;
 
 /// The modes of a lock on a table. An `x` marks each mode that it conflicts with, in the same order.
-const TABLE_MODES: [(&str, &str); 8] = [
+pub const TABLE_MODES: [(&str, &str); 8] = [
     ("ACCESS SHARE", ".......x"),
     ("ROW SHARE", "......xx"),
     ("ROW EXCLUSIVE", "....xxxx"),
@@ -16,12 +16,12 @@ const TABLE_MODES: [(&str, &str); 8] = [
     ("EXCLUSIVE", ".xxxxxxx"),
     ("ACCESS EXCLUSIVE", "xxxxxxxx"),
 ];
-const ROW_SHARE: usize = 1;
-const ROW_EXCLUSIVE: usize = 2;
-const ACCESS_EXCLUSIVE: usize = 7;
+pub const ROW_SHARE: usize = 1;
+pub const ROW_EXCLUSIVE: usize = 2;
+pub const ACCESS_EXCLUSIVE: usize = 7;
 
 /// The same for a row.
-const ROW_MODES: [(&str, &str); 4] =
+pub const ROW_MODES: [(&str, &str); 4] =
     [("KEY SHARE", "...x"), ("SHARE", "..xx"), ("NO KEY UPDATE", ".xxx"), ("UPDATE", "xxxx")];
 
 /// Statements on the table `@`, with their mode on the table, and on the row `#` if they lock it.

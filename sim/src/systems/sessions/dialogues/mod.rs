@@ -4,6 +4,7 @@
 mod algebra;
 mod constraints;
 mod copy;
+mod direct;
 mod limits;
 mod locks;
 mod logins;
@@ -11,12 +12,14 @@ mod monitoring;
 mod policies;
 mod privileges;
 mod queries;
+mod queues;
 mod races;
 mod rows;
 mod schemas;
 mod session;
 mod startup;
 mod values;
+mod versions;
 
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +49,9 @@ pub enum Topic {
     Races,
     Constraints,
     Limits,
+    Queues,
+    Versions,
+    Waits,
 }
 
 impl Topic {
@@ -64,11 +70,14 @@ impl Topic {
         (Self::Prepared, 0),
         (Self::Privileges, 0),
         (Self::Queries, 2),
+        (Self::Queues, 0),
         (Self::Races, 10),
         (Self::Schemas, 4),
         (Self::Startup, 1),
         (Self::Transactions, 0),
         (Self::Values, 1),
+        (Self::Versions, 0),
+        (Self::Waits, 0),
     ];
 
     /// Also names the anomaly of a wrong answer.
@@ -92,6 +101,9 @@ impl Topic {
             Self::Values => "values",
             Self::Algebra => "algebra",
             Self::Races => "races",
+            Self::Queues => "queues",
+            Self::Versions => "versions",
+            Self::Waits => "waits",
         }
     }
 
@@ -116,6 +128,9 @@ impl Topic {
             Self::Values => values::hold,
             Self::Algebra => algebra::hold,
             Self::Races => races::hold,
+            Self::Queues => queues::hold,
+            Self::Versions => versions::hold,
+            Self::Waits => races::waits::hold,
         };
         hold(scene, steps)
     }

@@ -5,11 +5,13 @@
 //!
 //! All sessions share one thread, so a wait for a lock would never end. With `implicit_locks = 'read committed'`, both
 //! sessions get the lock, and the first commit wins. A session with `on` would wait, so it meets only sessions without locks.
+//! [`waits`] has the races with real waits.
 
 mod schema;
 mod state;
 mod statement;
 mod transaction;
+pub mod waits;
 
 use self::schema::{CHILD, K, Object, PARENT, Schema, U};
 use self::state::State;

@@ -18,7 +18,7 @@ pub struct State {
 /// A row before and after a statement.
 type Change = (Option<Row>, Option<Row>);
 
-fn key(row: &Row) -> usize {
+pub fn key(row: &Row) -> usize {
     row[K].expect("a primary key is not NULL") as usize
 }
 
@@ -76,7 +76,7 @@ impl State {
         self.tables[table].iter().flatten().copied()
     }
 
-    fn within(&self, range: Range) -> impl Iterator<Item = Row> {
+    pub fn within(&self, range: Range) -> impl Iterator<Item = Row> {
         self.rows(range.table).filter(move |row| range.contains(row))
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::schema::{CHILD, COLUMNS, K, Object, PARTIAL_BELOW, Schema, U};
+use super::state::key;
 use crate::systems::sessions::dialogues::rows::{Row, Value, literal, tuple};
 use crate::systems::sessions::scene::Scene;
 
@@ -18,14 +19,16 @@ pub struct Range {
     high: i64,
     /// Whether it has only rows of the partial index.
     is_partial: bool,
+    /// The primary keys that it leaves out, as bits. Only the model knows them.
+    skipped: u8,
 }
 
 impl Range {
     pub fn whole(table: usize, column: usize, is_partial: bool) -> Self {
-        Self { table, column, low: 0, high: KEYS as i64, is_partial }
+        Self { table, column, low: 0, high: KEYS as i64, is_partial, skipped: 0 }
     }
 
-    fn draw(scene: &mut Scene, widths: &[i64]) -> Self {
+    pub fn draw(scene: &mut Scene, widths: &[i64]) -> Self {
         let width = scene.choose(widths);
         let low = scene.below(KEYS) as i64 - width / 2;
         Self {
@@ -34,12 +37,13 @@ impl Range {
             low,
             high: low + width,
             is_partial: scene.one_in(10),
+            skipped: 0,
         }
     }
 
     pub fn contains(self, row: &Row) -> bool {
         let is_within = row[self.column].is_some_and(|value| (self.low..=self.high).contains(&value));
-        is_within && (!self.is_partial || row[K] < Some(PARTIAL_BELOW))
+        is_within && self.skipped & 1 << key(row) == 0 && (!self.is_partial || row[K] < Some(PARTIAL_BELOW))
     }
 
     fn sql(self) -> String {
@@ -101,6 +105,18 @@ impl Statement {
                 object => Self::Add(object),
             },
         }
+    }
+
+    pub fn changes_schema(self) -> bool {
+        matches!(self, Self::Truncate(_) | Self::Add(_) | Self::Drop(_))
+    }
+
+    /// The same statement without the rows of some primary keys, which are bits.
+    pub fn skipping(mut self, keys: u8) -> Self {
+        if let Self::Select { range, .. } | Self::Update(range, _) | Self::Delete(range) = &mut self {
+            range.skipped = keys;
+        }
+        self
     }
 
     pub fn sql(self, schema: Schema) -> String {

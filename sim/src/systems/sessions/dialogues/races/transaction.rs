@@ -5,7 +5,7 @@ use super::state::State;
 use super::statement::Statement;
 use crate::systems::sessions::dialogues::rows::Row;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
     ReadCommitted,
     Snapshot,
@@ -29,7 +29,7 @@ pub struct Savepoint {
 }
 
 pub struct Transaction {
-    level: Level,
+    pub level: Level,
     /// How many commits came before it.
     pub began: usize,
     snapshot: State,
@@ -56,12 +56,28 @@ impl Transaction {
 
     /// Takes the snapshot of the next statement. Returns false if that would lose an update.
     pub fn advance(&mut self, latest: &State) -> bool {
-        if self.level == Level::ReadCommitted {
-            let Some(view) = self.view.rebased(&self.snapshot, latest) else { return false };
-            self.view = view;
-            self.snapshot.clone_from(latest);
-        }
+        self.level != Level::ReadCommitted || self.move_to(latest)
+    }
+
+    /// Like [`Transaction::advance`], at any level.
+    pub fn move_to(&mut self, snapshot: &State) -> bool {
+        let Some(view) = self.view_over(snapshot) else { return false };
+        self.view = view;
+        self.snapshot.clone_from(snapshot);
         true
+    }
+
+    /// Its writes on top of another snapshot. `None` if that would lose an update.
+    pub fn view_over(&self, snapshot: &State) -> Option<State> {
+        self.view.rebased(&self.snapshot, snapshot)
+    }
+
+    pub fn has_changes(&self) -> bool {
+        self.view != self.snapshot
+    }
+
+    pub fn has_changed(&self, table: usize, key: usize) -> bool {
+        self.view.tables[table][key] != self.snapshot.tables[table][key]
     }
 
     pub fn save(&mut self) {
@@ -93,12 +109,12 @@ impl Transaction {
 
     /// The state after its commit, or why it must not commit.
     pub fn committed(&self, latest: &State, schema: Schema) -> Result<State, String> {
-        let merged = self.view.rebased(&self.snapshot, latest).ok_or("an update is lost")?;
+        let merged = self.view_over(latest).ok_or("an update is lost")?;
         if !merged.is_valid(schema) {
             return Err(format!("a constraint is violated in {merged:?}"));
         }
         // A transaction without writes takes its place in the serial order at its snapshot.
-        if self.level == Level::Serializable && self.view != self.snapshot {
+        if self.level == Level::Serializable && self.has_changes() {
             let mut alone = latest.clone();
             for (statement, answer) in &self.answers {
                 match alone.after(*statement, schema) {
