@@ -43,3 +43,12 @@ impl Health {
 pub(crate) fn is_full(error: &Error) -> bool {
     matches!(error, Error::Disk(disk::Error { kind: ErrorKind::NoSpace, operation, .. }) if !operation.starts_with("sync"))
 }
+
+/// The same error, but one that does not pass for a full disk, which promises the caller that nothing has changed. For example,
+/// a sync of the log that finds no space drops its pages.
+pub(crate) fn fatal(mut error: disk::Error) -> Error {
+    if error.kind == ErrorKind::NoSpace {
+        error.kind = ErrorKind::Other(error.kind.to_string());
+    }
+    error.into()
+}

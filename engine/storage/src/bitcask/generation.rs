@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::data::Data;
 use super::format::{FILE_HEADER, OPERATION_HEADER, RECORD_HEADER, RecordBuffer};
 use super::keydir::{Entry, Keydir};
+use crate::health::fatal;
 use crate::{Batch, Error};
 use engine_base::disk::{ErrorKind, File};
 
@@ -31,7 +32,7 @@ impl<F: File> Generation<F> {
         if let Err(error) = self.data.file.write_at(bytes, self.end) {
             if error.kind == ErrorKind::NoSpace {
                 // The part that was written must go for good. If the missing bytes are zeros, a crash could complete it.
-                self.data.file.set_len(self.end)?;
+                self.data.file.set_len(self.end).map_err(fatal)?;
                 self.data.sync_file()?;
             }
             return Err(error.into());

@@ -12,6 +12,7 @@
 
 use super::checks::Shadow;
 use super::handle::Places;
+use crate::health::fatal;
 use crate::{Engine, Error, closed};
 use engine_base::check;
 use engine_base::disk::{self, Disk, ErrorKind, File, READ_TRIES};
@@ -185,15 +186,6 @@ pub(super) fn open_listed<D: Disk>(disk: &D, path: &str) -> Result<D::File, Erro
         return Err(corrupt(path, 0, "the file is missing, but the manifest names it"));
     }
     disk.open(path).map_err(fatal)
-}
-
-/// The same error, but one that does not pass for a full disk, which promises the caller that nothing has changed. For example,
-/// a sync of the log that finds no space drops its pages.
-pub(super) fn fatal(mut error: disk::Error) -> Error {
-    if error.kind == ErrorKind::NoSpace {
-        error.kind = ErrorKind::Other(error.kind.to_string());
-    }
-    error.into()
 }
 
 pub(super) fn corrupt(path: &str, offset: u64, reason: impl Into<String>) -> Error {

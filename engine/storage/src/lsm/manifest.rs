@@ -11,11 +11,12 @@
 //! the old ones, and recovery removes the others.
 
 use super::count::Live;
-use super::directory::{Directory, FileId, MANIFEST, NEW_MANIFEST, corrupt, fatal, read_checked};
+use super::directory::{Directory, FileId, MANIFEST, NEW_MANIFEST, corrupt, read_checked};
 use super::entry::{put_number, take_number};
 use super::levels::Levels;
 use super::table::Extent;
 use crate::Error;
+use crate::health::fatal;
 use engine_base::disk::{Disk, ErrorKind, File};
 
 const MAGIC: &[u8] = b"OLM1";

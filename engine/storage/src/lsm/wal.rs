@@ -14,10 +14,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::directory::{Directory, FileId, WAL, corrupt, fatal, open_listed};
+use super::directory::{Directory, FileId, WAL, corrupt, open_listed};
 use super::packer::Packer;
 use crate::checks::assert_synced;
-use crate::health::Health;
+use crate::health::{Health, fatal};
 use crate::syncs::Syncs;
 use crate::{Compression, Error};
 use engine_base::disk::{self, Disk, File};

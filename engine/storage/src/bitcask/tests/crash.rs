@@ -332,3 +332,13 @@ fn a_sync_fails_if_another_one_has_taken_the_report_of_an_error() {
     // This is what is left to do for a thread that found the store healthy just before the error.
     assert_eq!(store.current.data.sync_file(), Err(error));
 }
+
+#[test]
+fn a_refused_record_that_cannot_be_cut_off_ends_the_store() {
+    let disk = FaultyDisk::default();
+    let mut store = open(&disk, LAZY).unwrap();
+    disk.limit_space(100);
+    disk.fail(Some(("set length of", disk::ErrorKind::NoSpace)));
+    assert!(!store.apply(batch(0, &[(1, Some(200))])).unwrap_err().is_full());
+    assert!(store.flush().is_err());
+}

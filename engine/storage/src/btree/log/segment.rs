@@ -13,6 +13,7 @@ use super::record::{
 use crate::Error;
 use crate::btree::directory::Directory;
 use crate::btree::page::Lsn;
+use crate::health::fatal;
 use crate::syncs::Syncs;
 use engine_base::disk::{self, Disk, File, TailCheck};
 
@@ -133,7 +134,8 @@ impl<F: File> Segment<F> {
 
     /// Removes everything from an LSN on, durably.
     pub fn cut(&self, end: Lsn) -> Result<(), Error> {
-        self.file.set_len(self.offset(end))?;
+        // An encrypted file writes when it is cut. If that finds no space, the log is not as it was.
+        self.file.set_len(self.offset(end)).map_err(fatal)?;
         self.sync_file()?;
         self.synced.fetch_max(end, Ordering::AcqRel);
         Ok(())
