@@ -67,7 +67,7 @@ pub enum Damage {
     FlippedBit,
     /// A bit flips at both ends of 512 bytes, where formats keep their headers and checksums.
     RottenEdges,
-    /// The last synced write of a file has gone nowhere.
+    /// A recent synced write of a file has gone nowhere.
     LostWrite,
     Truncation,
     MissingFile,

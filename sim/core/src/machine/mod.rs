@@ -247,7 +247,7 @@ impl Machine {
                 self.disk.flip_bit(path, first + SECTOR as u64 - 1);
                 self.disk.flip_bit(path, first)
             }
-            Damage::LostWrite => self.disk.lose_last_write(path),
+            Damage::LostWrite => self.disk.lose_write(path, permille),
             Damage::Truncation => self.disk.copy_in_part(path, Some(offset)),
             Damage::MissingFile => self.disk.copy_in_part(path, None),
             Damage::Rot => self.disk.rot_at(path, permille),

@@ -11,8 +11,11 @@
 //! they are equal again, the second copy is dropped.
 
 use super::journal::{Image, Journal, Loss, Survival, overwrite, sectors};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
+
+/// So many of the last writes of a file can turn out to be lost.
+const RECENT_WRITES: usize = 32;
 
 #[derive(Debug)]
 pub(super) struct Contents {
@@ -69,6 +72,8 @@ struct Remembered {
     synced: Option<Landing>,
     /// The last write, if it is not synced.
     pending: Option<Landing>,
+    /// The newest first. Later changes may have replaced them.
+    recent: VecDeque<Landing>,
 }
 
 /// The sectors that a write has changed. The last one can be short.
@@ -411,13 +416,17 @@ impl Contents {
         Some((own.start * self.sector..end, first * self.sector))
     }
 
-    /// Undoes the last synced write, and returns its range of bytes. `None` if no write is remembered.
-    pub(super) fn lose_last_write(&mut self) -> Option<Range<usize>> {
-        let Landing { first, before, .. } = self.remembered.as_deref_mut()?.synced.take()?;
+    /// Undoes one of the recent writes that are durable and not overwritten, and returns its range of bytes.
+    pub(super) fn lose_write(&mut self, permille: usize) -> Option<Range<usize>> {
+        let is_in_place = |landing: &&Landing| {
+            let mut places = landing.sectors(self.sector);
+            part(&self.cached, self.sector, places.clone()) == landing.after
+                && landing.first * self.sector + landing.after.len() <= self.durable_len()
+                && places.all(|place| self.is_clean(place))
+        };
+        let candidates: Vec<&Landing> = self.remembered.as_ref()?.recent.iter().filter(is_in_place).collect();
+        let Landing { first, before, .. } = (*candidates.get(candidates.len() * permille / 1_001)?).clone();
         let range = first * self.sector..first * self.sector + before.len();
-        if range.end > self.durable_len() {
-            return None;
-        }
         for (old, place) in before.chunks(self.sector).zip(first..) {
             self.damage(place, |sector| sector[..old.len()].copy_from_slice(old));
         }
@@ -464,7 +473,9 @@ impl Contents {
         let (first, after) = (touched.start, part(&self.cached, self.sector, touched).to_vec());
         // The file may have been shorter. Behind its end, the sector holds zeros.
         before.resize(after.len(), 0);
-        self.remembered.get_or_insert_default().pending = Some(Landing { first, before, after });
+        let remembered = self.remembered.get_or_insert_default();
+        remembered.recent.truncate(RECENT_WRITES - 1);
+        remembered.recent.push_front(remembered.pending.insert(Landing { first, before, after }).clone());
     }
 
     /// Forgets the remembered writes whose sectors have unsynced changes. That includes all unsynced writes.

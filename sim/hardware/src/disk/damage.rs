@@ -92,10 +92,11 @@ impl SimDisk {
         self.strike(Blow::Misdirect, file, Some(permille))
     }
 
-    /// Like [`SimDisk::misdirect_last_write`], but the write has gone nowhere.
-    pub fn lose_last_write(&self, file: &str) -> Option<Damage> {
-        let range = self.state.borrow().names.get(file)?.borrow_mut().lose_last_write()?;
-        let text = "the last write was lost".to_owned();
+    /// Makes a recent write turn out to have gone nowhere, if writes are [remembered](SimDisk::remember_writes). `permille`
+    /// chooses among those that are durable and not overwritten.
+    pub fn lose_write(&self, file: &str, permille: u32) -> Option<Damage> {
+        let range = self.state.borrow().names.get(file)?.borrow_mut().lose_write(permille as usize)?;
+        let text = "a write was lost".to_owned();
         Some(Damage { path: file.to_owned(), offset: range.start as u64, len: range.len() as u64, text })
     }
 

@@ -43,14 +43,19 @@ pub(in crate::systems) fn draw(source: &Source, overrides: &Overrides) -> Scenar
 }
 
 fn episode(source: &Source, overrides: &Overrides, count: usize, is_first: bool) -> Scenario {
-    let classes = overrides.classes(source, &Class::DESTRUCTIVE);
+    let mut classes = overrides.classes(source, &Class::DESTRUCTIVE);
+    // A store has to undo its work and go on only when the disk is full, so that class gets a second chance.
+    let again = Source::of_seed(source.stream("full disk", 0).draw());
+    if !classes.contains(&Class::FullDisk) && overrides.classes(&again, &[]).contains(&Class::FullDisk) {
+        classes.push(Class::FullDisk);
+    }
     let mut plan = short_plan(source, &classes, &[]);
     let random = &mut source.stream("store", 0);
     let keys: u16 = choose(random, &[8, 24, 48, 48, 96, 96, 96, 192, 192, 768]);
-    let prefix = choose(random, &[0, 0, 0, 0, 6, 22, 40, 58, 70]);
+    let prefix = choose(random, &[0, 0, 0, 0, 6, 22, 22, 40, 58, 70]);
     plan.options.key_set = Some(KeySet { seed: random.draw() as u32, count: keys, prefix });
     plan.options.undoes_damage = true;
-    plan.options.defers_writes = classes.contains(&Class::FullDisk) && chance(random, 400_000);
+    plan.options.defers_writes = classes.contains(&Class::FullDisk) && chance(random, 300_000);
     // No store can tell two equal misdirected reads in a row from the truth. So these are aimed, one at a time.
     plan.drive.device.misdirect_read_ppm = 0;
 
@@ -70,7 +75,7 @@ pub(super) fn short_plan(source: &Source, classes: &[Class], operations: &[Opera
     let options = |drive: &Drive| Options {
         engine: engine(random, kind, drive),
         key_padding: choose(random, &[0, 0, 0, 0, 8, 8, 8, 30, 30, 80, 80, 600]),
-        group_keys: NonZeroU16::new(choose(random, &[0, 0, 0, 0, 1, 2, 4, 16])),
+        group_keys: NonZeroU16::new(choose(random, &[0, 0, 0, 0, 1, 1, 2, 4, 16])),
         versioned: chance(random, 300_000),
         key_set: None,
         configurations: Configurations::default(),

@@ -3,9 +3,9 @@
 //! A node replaces a store that reports a loss. So a failed write or one wrong read must not pass for a loss, and damage must
 //! not pass for anything else. A full disk causes no error but its own.
 
-use engine::disk::READ_TRIES;
+use engine::disk::{self, ErrorKind, KeyError, READ_TRIES};
 use engine::storage::Error;
-use sim_core::machine::Machine;
+use sim_core::machine::{Damage, Machine};
 use sim_hardware::disk::{Counters, SimDisk};
 
 /// Follows the faults that hit one process.
@@ -30,6 +30,10 @@ impl<'a> Causes<'a> {
         let in_operation = |count: fn(&Counters) -> u64| count(&now) - count(&self.at_operation);
         if error.is_full() {
             return self.machine.is_short_of_space() || now.no_space > self.at_start.no_space;
+        }
+        if matches!(error, Error::Disk(disk::Error { kind: ErrorKind::Key(KeyError::Damaged), .. })) {
+            // The key has two copies, which only the loss of their common write takes at once.
+            return self.machine.damage() == Some(Damage::LostWrite);
         }
         let is_misled = now.evicted_pages > self.at_start.evicted_pages
             || in_operation(|disk| disk.rotten_reads + disk.misdirected_reads) > 1;

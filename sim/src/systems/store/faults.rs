@@ -127,7 +127,9 @@ impl<'a> Faults<'a> {
     fn interleave(&self, random: &mut impl Draw, operations: Vec<Operation>) -> Vec<Operation> {
         let fatal_at = if chance(random, 600_000) { operations.len().saturating_sub(6) } else { usize::MAX };
         let transient_ppm = choose(random, &[0, 50_000, 300_000]);
-        let space_ppm = if self.classes.contains(&Class::FullDisk) { choose(random, &[50_000, 400_000]) } else { 0 };
+        let rates = [(50_000, 0), (400_000, 0), (0, 150_000), (0, 600_000)];
+        let (space_ppm, squeeze_ppm) =
+            if self.classes.contains(&Class::FullDisk) { choose(random, &rates) } else { (0, 0) };
         let mut all = Vec::new();
         for (index, operation) in operations.into_iter().enumerate() {
             if index == fatal_at {
@@ -143,7 +145,15 @@ impl<'a> Faults<'a> {
                 let (file, permille) = place(random);
                 all.push(Operation::FlipBit { file, permille });
             }
-            all.push(operation);
+            if chance(random, squeeze_ppm) {
+                all.extend([
+                    Operation::LimitSpace { free: scarce_bytes(random, &operation) },
+                    operation,
+                    Operation::FreeSpace,
+                ]);
+            } else {
+                all.push(operation);
+            }
         }
         all
     }
@@ -158,6 +168,14 @@ fn aim(random: &mut impl Draw, choices: &[(Effect, Kind)], syncs: u64) -> Option
 
 fn free_bytes(random: &mut impl Draw) -> u32 {
     512 * scaled(random, 63) as u32
+}
+
+/// About what an operation needs, so that the space runs out in the middle of it, or in the background work that it pays for.
+fn scarce_bytes(random: &mut impl Draw, operation: &Operation) -> u32 {
+    let bytes: u64 =
+        operation.writes().iter().map(|write| 32 + write.value.map_or(0, |value| u64::from(value.len))).sum();
+    let most = (bytes + 512) << choose(random, &[0, 1, 1, 2, 3]);
+    below(random, most) as u32
 }
 
 /// Draws a file and a place in it. Damage is hardest to notice near the end of a log, which is the last file of each engine.

@@ -13,6 +13,7 @@ enum Kind {
     Apply,
     ApplyDuringFlush,
     DeleteRange,
+    Load,
     Flush,
     SlowFlush,
     Compact,
@@ -28,24 +29,28 @@ enum Kind {
 
 const FIXED: [(Kind, usize); 2] = [(Kind::Apply, 44), (Kind::Read, 8)];
 
-const VARIED: [(Kind, usize); 13] = [
+const VARIED: [(Kind, usize); 14] = [
     (Kind::ApplyDuringFlush, 3),
-    (Kind::DeleteRange, 1),
+    (Kind::DeleteRange, 2),
+    (Kind::Load, 2),
     (Kind::Flush, 10),
     (Kind::SlowFlush, 5),
     (Kind::Compact, 5),
     (Kind::Shrink, 8),
     (Kind::Checkpoint, 4),
-    (Kind::Close, 1),
+    (Kind::Close, 2),
     (Kind::Settle, 2),
     (Kind::ReadTogether, 1),
-    (Kind::Check, 1),
+    (Kind::Check, 2),
     (Kind::Read, 16),
     (Kind::HoldBlock, 4),
 ];
 
 /// Bounds of the length of a value, and of the bits in the size of a batch. Long values come in small batches.
 const SIZES: [(u64, u64); 9] = [(2, 6), (24, 2), (24, 7), (100, 1), (100, 4), (140, 6), (300, 4), (600, 3), (2_500, 2)];
+
+/// About the size of the largest batch that fills a range of keys.
+const LOAD_BYTES: u64 = 16 << 10;
 
 /// Where a run of neighbouring keys begins.
 #[derive(Clone, Copy)]
@@ -71,6 +76,8 @@ struct Phase {
     fixed_length: Option<u64>,
     longest_value: u64,
     batch_bits: u64,
+    /// Small batches and few steps keep background work under way across many operations.
+    is_slow: bool,
 }
 
 /// Draws operations on the keys below `keys`. The first one is a batch, so that every run writes.
@@ -82,7 +89,7 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
         if chance(random, MILLION / 30) {
             phase = Phase::draw(random, keys);
         }
-        let kind = if index == 0 { Kind::Apply } else { phase.kinds.choose(random) };
+        let kind = if index == 0 { Kind::Load } else { phase.kinds.choose(random) };
         phase.operation(random, kind)
     };
     (0..count).map(operation).collect()
@@ -92,6 +99,7 @@ impl Phase {
     fn draw(random: &mut impl Draw, all_keys: u64) -> Self {
         let keys = all_keys.div_ceil(choose(random, &[1, 1, 1, 1, 2, 4, 16]));
         let (longest_value, batch_bits) = choose(random, &SIZES);
+        let is_slow = chance(random, 350_000);
         Self {
             kinds: Swarm::draw(random, &FIXED, &VARIED),
             first_key: below(random, all_keys - keys + 1),
@@ -104,7 +112,8 @@ impl Phase {
             zeros_ppm: choose(random, &[0, 0, 20_000, 400_000]),
             fixed_length: chance(random, 250_000).then(|| below(random, longest_value)),
             longest_value,
-            batch_bits,
+            batch_bits: if is_slow { 1 } else { batch_bits },
+            is_slow,
         }
     }
 
@@ -115,11 +124,22 @@ impl Phase {
             Kind::DeleteRange => {
                 let first = if chance(random, 500_000) { self.first_key as u16 } else { self.key(random) };
                 let keys = (first..(self.first_key + self.keys) as u16).take(1_024);
-                Operation::Apply(keys.map(|key| Write { key, value: None }).collect())
+                let kept_ppm = choose(random, &[0, 60_000, 150_000, 300_000]);
+                Operation::Apply(
+                    keys.filter(|_| !chance(random, kept_ppm)).map(|key| Write { key, value: None }).collect(),
+                )
+            }
+            Kind::Load => {
+                let last = self.key(random);
+                let count = 1 + below(random, LOAD_BYTES / (self.longest_value + 50)) as usize;
+                let keys = (self.first_key as u16..=last).rev().take(count);
+                Operation::Apply(keys.map(|key| Write { key, value: Some(self.value(random)) }).collect())
             }
             Kind::Flush => Operation::Flush,
             Kind::SlowFlush => Operation::SlowFlush,
             Kind::Compact => Operation::Compact,
+            Kind::Shrink | Kind::Settle if self.is_slow => Operation::Shrink { steps: choose(random, &[1, 2]) },
+            Kind::Checkpoint if self.is_slow => Operation::Checkpoint { steps: 1 },
             Kind::Shrink => Operation::Shrink { steps: choose(random, &[1, 1, 2, 3, 6, 12, 24, 48]) },
             Kind::Checkpoint => Operation::Checkpoint { steps: choose(random, &[1, 1, 2, 8]) },
             Kind::Close => Operation::Close,

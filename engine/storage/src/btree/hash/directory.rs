@@ -24,7 +24,7 @@ const SLOT: usize = size_of::<PageNo>();
 
 knob! {
     /// The directory doubles up to this depth, if the header has room for it.
-    MAX_DEPTH = "btree.hash_depth", 31, at least 2
+    MAX_DEPTH = "btree.hash_depth", 31, at least 1
 }
 
 /// What the header counts.
