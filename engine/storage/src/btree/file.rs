@@ -17,6 +17,7 @@ use super::page::{Kind, Lsn, Page, PageNo, put, u32_at, u64_at, zeros};
 use crate::Error;
 use crate::checks::assert_synced;
 use crate::closed::REMEDY;
+use crate::health::fatal;
 use engine_base::disk::{self, File, Writing};
 use engine_base::latch::Latch;
 
@@ -160,7 +161,7 @@ impl<F: File> DataFile<F> {
 
     /// Drops the pages from `end` on, durably.
     pub fn cut(&self, end: PageNo) -> Result<(), Error> {
-        self.file.set_len(self.offset(end))?;
+        self.file.set_len(self.offset(end)).map_err(fatal)?;
         self.len.store(end, Relaxed);
         self.sync()
     }
