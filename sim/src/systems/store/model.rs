@@ -122,7 +122,7 @@ impl Model {
             size = size + value.map_or(0, size_with) - earlier.map_or(0, size_with);
             replaced.entry(key).or_insert(earlier);
         }
-        replaced.retain(|key, earlier| self.present.get(key).copied() != *earlier);
+        replaced.retain(|key, earlier| self.present.get(key).copied().map(Value::bytes) != earlier.map(Value::bytes));
         let new = replaced.keys().filter_map(|key| self.present.get(key)).copied();
         let bytes = self.versions[self.position()].bytes + new.map(Value::random_bytes).sum::<usize>();
         let vouches_for = if replaced.is_empty() { 0 } else { self.flushed };
@@ -153,7 +153,7 @@ impl Model {
     /// Whether a store can tell damage to a batch from a torn write: it was closed since, or a durable batch that begins at
     /// least `reach` bytes later says that this one was durable.
     fn is_vouched_for(&self, position: usize, reach: usize) -> bool {
-        let far_enough = self.versions[position].bytes + reach;
+        let far_enough = self.versions[position].bytes.saturating_add(reach);
         let mut later = self.versions[position..=self.flushed].windows(2);
         position <= self.closed || later.any(|pair| pair[0].bytes >= far_enough && pair[1].vouches_for >= position)
     }
@@ -181,7 +181,23 @@ impl Model {
             Some(found) => {
                 self.present = state;
                 self.versions.truncate(found + 1);
+                self.doubt_cancelled_batches();
                 Recovered::Right
+            }
+        }
+    }
+
+    /// If the last unflushed batches cancel each other, a start cannot tell whether the log has them. They vouch for nothing.
+    fn doubt_cancelled_batches(&mut self) {
+        let mut state = self.present.clone();
+        for position in (self.flushed..self.position()).rev() {
+            self.versions[position + 1].undo(&mut state);
+            let is_equal = |(a, b): ((&u16, &Value), (&u16, &Value))| a.0 == b.0 && a.1.bytes() == b.1.bytes();
+            if state.len() == self.present.len() && state.iter().zip(&self.present).all(is_equal) {
+                let bytes = self.versions[position].bytes;
+                for version in &mut self.versions[position + 1..] {
+                    (version.vouches_for, version.bytes) = (0, bytes);
+                }
             }
         }
     }

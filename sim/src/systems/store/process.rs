@@ -39,7 +39,7 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
         Self { run, store: Rc::new(store), flush: None, checkpoint: None, shrink: None, block: None, promised: 0 }
     }
 
-    fn store(&mut self) -> &mut S {
+    pub fn store(&mut self) -> &mut S {
         Rc::get_mut(&mut self.store).expect("all readers have ended")
     }
 
@@ -288,9 +288,7 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
     fn check_garbage(&self) -> Result<(), Stop> {
         let status = self.store.status();
         let slack = match self.built_in() {
-            Some(AnyStorage::BTree(tree)) => {
-                status.live_disk_size / 2 + status.disk_size.min(64 * tree.page_size() as u64)
-            }
+            Some(AnyStorage::BTree(tree)) => status.live_disk_size / 2 + 64 * tree.page_size() as u64,
             Some(AnyStorage::BitCask(_)) => status.live_disk_size,
             Some(AnyStorage::Lsm(_)) => 0,
             _ => return Ok(()),

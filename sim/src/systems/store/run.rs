@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use engine::node::Freshness;
 use engine::storage::{AnyStorage, Error, Pair, Storage};
+use scenarios::StorageOptions;
 use sim_core::machine::{Damage, Fault, Life, Machine};
 use sim_core::threads::scheduled;
 use sim_core::verdict::Verdict;
@@ -173,10 +174,12 @@ impl<S: Storage + 'static> Run<'_, S> {
         }
         let mut is_closed = Ok(false);
         machine.end_life(faults, || {
-            is_closed = match process.close() {
-                Err(error) if result.is_ok() => process.explain(&error).map(|()| false),
-                closed => Ok(closed == Ok(true)),
-            };
+            if result.is_ok() {
+                is_closed = process.close().or_else(|error| process.explain(&error).map(|()| false));
+            } else {
+                // This promises nothing, but must do no harm.
+                drop(process.store().close());
+            }
             drop(process);
         });
         Ok((result.err(), is_closed?))
@@ -233,7 +236,12 @@ impl<S: Storage + 'static> Run<'_, S> {
         let (flushed, applied) = (self.model.flushed(), self.model.position());
         self.machine.compared(RECOVERY, 1 + pairs.len());
         let damage = self.machine.damage();
-        let reach = if damage == Some(Damage::FlippedBit) { 0 } else { self.scenario.drive.device.sector as usize };
+        let reach = match (damage, &self.scenario.options.engine.storage) {
+            (Some(Damage::FlippedBit), _) => 0,
+            // A new log of an LSM tree leaves out overwritten values, so distant batches can come to share a sector.
+            (Some(Damage::Rot), StorageOptions::Lsm { .. }) => usize::MAX,
+            _ => self.scenario.drive.device.sector as usize,
+        };
         let (anomaly, what) = match self.model.recover(&pairs, reach) {
             Recovered::Right => {
                 self.machine.record(format!("the store starts with {} of {applied} batches", self.model.position()));
