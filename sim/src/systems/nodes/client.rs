@@ -9,6 +9,7 @@ use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_tra
 use engine::sql::{self, Output, SqlState};
 use sim_core::record::Record;
 
+use super::machine::{SKEW_ROUNDS, true_time};
 use super::model::{Change, Effects, Intent, Model, integers};
 use super::network::{CLIENTS, Content, Network, Packet};
 use super::scenario::Options;
@@ -136,7 +137,7 @@ impl Client {
 
     fn send(&self, request: Request, context: &mut Context<'_>) {
         let packet = Packet { from: CLIENTS, to: self.gateway, content: Content::Request(request) };
-        context.network.send(packet, context.round, context.dice);
+        context.network.send(packet);
     }
 
     /// Stops waiting. It goes to another node, or its next operation replaces the request in the same session.
@@ -165,7 +166,9 @@ impl Client {
         }
         self.connection = None;
         self.gateway = 1 + below(context.dice, context.options.nodes.into()) as u8;
-        self.next_round = 0;
+// A late retry meets an outcome that has expired, or a node that has got it with a snapshot.
+let is_late = self.operation.is_retry && context.phase == Phase::Faults && chance(context.dice, 100_000);
+self.next_round = if is_late { context.round + below(context.dice, 400) } else { 0 };
     }
 
     pub fn receive(&mut self, reply: &Reply, context: &mut Context<'_>) -> Result<(), Broken> {
@@ -231,7 +234,12 @@ impl Client {
                 .require(committed.is_some() || !has_effects, "no-commit", || format!("{id:?} has no commit"))?;
             context.model.settle(id, committed.map(|index| (index, output)))?;
         }
-        let statement = operation.statements.pop_front().expect("the request was for a statement");
+        if let Some(index) = committed {
+let time = context.model.states[index as usize].time;
+let possible = true_time(operation.first_round)..true_time(context.round + SKEW_ROUNDS);
+context.model.require(possible.contains(&time), "wrong-time", || format!("entry {index} has the time {time}, outside of {possible:?}"))?;
+}
+let statement = operation.statements.pop_front().expect("the request was for a statement");
         match (statement, &mut operation.effects) {
             (Statement::Begin(_), effects) => *effects = Some(Effects::default()),
             (Statement::Commit | Statement::Rollback, effects) => *effects = None,

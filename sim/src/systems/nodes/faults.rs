@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use engine::disk::{self, Disk};
-use engine::node::NEXT_VERSION;
-use engine::raft::{Plan, Role};
+use engine::node::{NEXT_VERSION, Wait};
+use engine::raft::{Payload, Plan, Role};
 use scenarios::FaultsMode;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Crash;
@@ -22,12 +22,15 @@ use crate::systems::Overrides;
 /// For so many rounds, a fault waits for a node that fits its aim.
 const AIM_ROUNDS: u64 = 30;
 
+/// A longer loss or repetition is mild, and lasts until its episode ends.
+const LONGEST_ROUNDS: u64 = 160;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
     pub fault: Fault,
     aim: Aim,
-    for_rounds: u8,
+    for_rounds: u16,
     /// The time until the next step.
     pause_rounds: u8,
 }
@@ -66,7 +69,11 @@ enum Aim {
     Leader,
     /// A candidate, or a leader with entries that are not committed.
     Uncommitted,
-    /// A node that needs a snapshot or its vote.
+    /// A leader that has just appended a configuration or a reinstatement.
+Reconfiguring,
+/// A gateway on which a commit is under way.
+Committing,
+/// A node that needs a snapshot or its vote.
     Behind,
 }
 
@@ -90,17 +97,20 @@ const FAULTS: [(Fault, &str, FaultName, usize); 15] = [
 ];
 
 pub fn names() -> Vec<FaultName> {
-    FAULTS.map(|(_, _, name, _)| name).to_vec()
+    FAULTS.into_iter().map(|(_, _, name, _)| name).chain([FaultName::Clock]).collect()
+}
+
+pub fn is_allowed(name: FaultName, overrides: &Overrides) -> bool {
+match overrides.faults.unwrap_or_default() {
+FaultsMode::None => false,
+FaultsMode::Light => FaultName::Crash.covers(name),
+FaultsMode::Full => overrides.only().is_none_or(|names| names.contains(&name)),
+}
 }
 
 impl Fault {
-    pub fn allowed(overrides: &Overrides) -> Vec<Self> {
-        let is_allowed = |name| match overrides.faults.unwrap_or_default() {
-            FaultsMode::None => false,
-            FaultsMode::Light => FaultName::Crash.covers(name),
-            FaultsMode::Full => overrides.only().is_none_or(|names| names.contains(&name)),
-        };
-        FAULTS.into_iter().filter(|(_, _, name, _)| is_allowed(*name)).map(|(fault, ..)| fault).collect()
+pub fn allowed(overrides: &Overrides) -> Vec<Self> {
+        FAULTS.into_iter().filter(|(_, _, name, _)| is_allowed(*name, overrides)).map(|(fault, ..)| fault).collect()
     }
 
     pub fn of(crash: Crash) -> Self {
@@ -114,19 +124,43 @@ impl Fault {
         FAULTS[self as usize].1
     }
 
-    pub fn weight(self) -> usize {
+    fn weight(self) -> usize {
         FAULTS[self as usize].3
     }
 }
 
-impl Step {
-    pub fn draw(fault: Fault, random: &mut impl Draw) -> Self {
-        let longest = choose(random, &[8, 50, 80, 160]);
+/// Draws the faults of an episode. They are of few kinds, so that each comes several times.
+pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
+let mut steps = Vec::new();
+if allowed.is_empty() { return steps; }
+// Some faults of the network last for the whole episode.
+for fault in [Fault::Loss, Fault::Repetition] {
+if allowed.contains(&fault) && chance(random, 400_000) {
+steps.push(Step { fault, aim: Aim::Any, for_rounds: u16::MAX, pause_rounds: 40 });
+}
+}
+let weighted: Vec<Fault> = allowed.iter().flat_map(|fault| vec![*fault; fault.weight()]).collect();
+let faults: Vec<Fault> = (0..2 + below(random, 4)).map(|_| choose(random, &weighted)).collect();
+for _ in 0..2 + below(random, 20) {
+let step = Step::draw(choose(random, &faults), random);
+if matches!(step.fault, Fault::Members | Fault::Wipe) && allowed.contains(&Fault::Partition) && chance(random, 400_000) {
+// The entry that this fault leads to is likely to be replaced.
+steps.push(Step { for_rounds: 0, pause_rounds: step.pause_rounds % 8, ..step });
+steps.push(Step { fault: Fault::Partition, aim: Aim::Reconfiguring, for_rounds: 70, pause_rounds: 40 });
+} else {
+steps.push(step);
+}
+}
+steps
+}
+
+impl Step { fn draw(fault: Fault, random: &mut impl Draw) -> Self {
+        let longest = choose(random, &[8, 50, 80, LONGEST_ROUNDS]);
         let longest_pause = choose(random, &[4, 20, 60]);
         Self {
             fault,
-            aim: choose(random, &[Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Behind]),
-            for_rounds: below(random, longest) as u8,
+            aim: choose(random, &[Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Committing, Aim::Behind]),
+            for_rounds: below(random, longest) as u16,
             pause_rounds: below(random, longest_pause) as u8,
         }
     }
@@ -148,7 +182,8 @@ impl World<'_> {
 
     fn await_target(&mut self, aim: Aim, previous: u8) -> Result<u8, Broken> {
         let any = self.any_id();
-        let fits = |node: &&Node| {
+        let clients: Vec<u64> = self.clients.iter().map(|client| client.id).collect();
+let fits = |node: &&Node| {
             let raft = node.raft();
             let leads = raft.role() == Role::Leader;
             match aim {
@@ -156,7 +191,12 @@ impl World<'_> {
                 Aim::Same => node.id() == previous,
                 Aim::Leader => leads,
                 Aim::Uncommitted => raft.role() == Role::Candidate || leads && raft.commit_index() < raft.last_index(),
-                Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
+                Aim::Reconfiguring => {
+let uncommitted = raft.entries(raft.commit_index() + 1, raft.last_index());
+leads && uncommitted.iter().any(|entry| matches!(entry.payload, Payload::Members(_) | Payload::Reinstate { .. }))
+}
+Aim::Committing => clients.iter().any(|client| matches!(node.wait_of(*client), Some(Wait::Commit(_)))),
+Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
             }
         };
         for _ in 0..AIM_ROUNDS {
@@ -189,7 +229,9 @@ impl World<'_> {
             Fault::Partition | Fault::Loss | Fault::Delay | Fault::Repetition => {
                 let dice = &mut self.dice;
                 let rule = match fault {
-                    Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
+                    Fault::Loss if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Lose, dice),
+Fault::Repetition if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Repeat, dice),
+Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
                     Fault::Delay => Rule::draw(choose(dice, &[Effect::Delay, Effect::Hold]), id, until, dice),
                     Fault::Repetition => Rule::draw(Effect::Repeat, id, until, dice),
                     _ => Rule::partition(id, other, until, dice),
@@ -247,7 +289,10 @@ impl World<'_> {
         }
         if self.has_quorum(&plan.voters, None) {
             self.voter_sets.insert(plan.voters.clone());
-            self.plan = plan;
+            for machine in &mut self.machines {
+machine.was_removed |= !plan.voters.contains(&machine.id) && !plan.observers.contains(&machine.id);
+}
+self.plan = plan;
         }
     }
 

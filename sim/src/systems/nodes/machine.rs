@@ -59,6 +59,8 @@ pub struct Machine {
     pub until: FaultEnds,
     /// Set from the loss of its log or its store until it has both again.
     pub is_damaged: bool,
+/// Whether a plan has left it out since the last recovery.
+pub was_removed: bool,
 }
 
 /// The rounds in which the faults of a machine end.
@@ -70,6 +72,15 @@ pub struct FaultEnds {
     pub full: u64,
 }
 
+/// What is known about the store of a process.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Data {
+/// It was opened or installed, and not yet compared with that of the model.
+Unchecked,
+Checked,
+Forged,
+}
+
 pub struct Process {
     pub node: Node,
     pub inputs: Vec<Packet>,
@@ -78,8 +89,9 @@ pub struct Process {
     pub is_stopping: bool,
     /// The highest cluster version that it supports.
     pub version: u8,
-    /// Set from a start or a snapshot until its data were compared with those of the model.
-    is_unchecked: bool,
+    pub data: Data,
+/// How far a fault has moved its clock.
+pub clock_error_ms: i64,
     has_work: bool,
     jobs: VecDeque<Job>,
     skew_rounds: u64,
@@ -153,7 +165,7 @@ impl Process {
             backups: Vec::new(),
             is_stopping: false,
             version,
-            is_unchecked: true,
+            data: Data::Unchecked, clock_error_ms: 0,
             has_work: true,
             jobs: VecDeque::new(),
             skew_rounds: below(dice, SKEW_ROUNDS),
@@ -170,7 +182,7 @@ impl Process {
             return Ok(false);
         }
         let node = &mut self.node;
-        node.tell_clocks(true_time(round + self.skew_rounds), round * ROUND_MS);
+        node.tell_clocks(true_time(round + self.skew_rounds).saturating_add_signed(self.clock_error_ms), round * ROUND_MS);
         node.hold_chores(is_held);
         if ticks {
             node.step(Input::Tick)?;
@@ -203,13 +215,13 @@ impl Process {
         if std::mem::replace(&mut self.lock_steps, node.lock_steps()) != node.lock_steps() {
             locks::check(node)?;
         }
-        if node.replica_state() != ReplicaState::Sound {
+        if node.replica_state() != ReplicaState::Sound && self.data != Data::Forged {
             let message = format!("n{} has found that its data differ from those of its peers", node.id());
             return Err(Broken::safety("members", "differs", message));
         }
         if node.raft().lacks_state() {
-            self.is_unchecked = true;
-        } else if node.machine().applied() == model.position() && std::mem::take(&mut self.is_unchecked) {
+            self.data = Data::Unchecked;
+        } else if node.machine().applied() == model.position() && self.data == Data::Unchecked { self.data = Data::Checked;
             disk.unseen(|| model.compare(node))?;
         }
         self.check_listener(model)

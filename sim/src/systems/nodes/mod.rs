@@ -9,6 +9,7 @@
 
 mod backup;
 mod client;
+mod endings;
 mod faults;
 mod machine;
 mod model;

@@ -191,9 +191,13 @@ impl Model {
         self.require(is_new, "duplicate-sequence-value", || format!("nextval returns {values:?} again"))
     }
 
-    /// The node must be at the latest position.
+    pub fn has_data_of(&self, node: &Node) -> Result<bool, Broken> {
+Ok(node.machine().store().digest()? == self.reference.store().digest()?)
+}
+
+/// The node must be at the latest position.
     pub fn compare(&mut self, node: &Node) -> Result<(), Broken> {
-        let is_equal = node.machine().store().digest()? == self.reference.store().digest()?;
+        let is_equal = self.has_data_of(node)?;
         let position = self.position();
         self.require(is_equal, "divergence", || format!("n{} has other data than the log up to {position}", node.id()))
     }

@@ -51,6 +51,7 @@ pub enum Scope {
     To(u8),
     Between(u8, u8),
     About(Topic),
+All,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +102,8 @@ impl Content {
 impl Scope {
     fn covers(self, &Packet { from, to, ref content }: &Packet) -> bool {
         match self {
-            Self::About(topic) => content.topic() == topic,
+            Self::All => true,
+Self::About(topic) => content.topic() == topic,
             _ if from == CLIENTS || to == CLIENTS => false,
             Self::Across(nodes) => (nodes >> from) & 1 != (nodes >> to) & 1,
             Self::From(node) => from == node,
@@ -120,7 +122,14 @@ impl Rule {
         Self { scope, effect: choose(dice, &[Effect::Lose, Effect::Lose, Effect::Hold]), ppm: MILLION, until }
     }
 
-    pub fn draw(effect: Effect, node: u8, until: u64, dice: &mut Dice) -> Self {
+    /// A rule under which the leader stays, and most requests go through.
+pub fn lasting(effect: Effect, dice: &mut Dice) -> Self {
+let commands = (Scope::About(Topic::Commands), 400_000);
+let (scope, ppm) = choose(dice, &[commands, commands, (Scope::About(Topic::Clients), 150_000), (Scope::All, 80_000)]);
+Self { scope, effect, ppm, until: u64::MAX }
+}
+
+pub fn draw(effect: Effect, node: u8, until: u64, dice: &mut Dice) -> Self {
         use Topic::{Acknowledgements, Appends, Clients, Commands, Elections, Reads, Reports, Snapshots};
         let topics =
             [Elections, Appends, Acknowledgements, Reads, Commands, Commands, Commands, Snapshots, Reports, Clients];
@@ -130,33 +139,30 @@ impl Rule {
 }
 
 impl Network {
-    pub fn send(&mut self, packet: Packet, round: u64, dice: &mut Dice) {
-        let Some(rule) = self.rules.iter().find(|rule| rule.scope.covers(&packet) && chance(dice, rule.ppm)) else {
-            return self.next.push(packet);
-        };
-        let arrival = match rule.effect {
-            Effect::Lose => return,
-            Effect::Hold => rule.until,
-            Effect::Delay => round + 2 + below(dice, 16),
-            Effect::Repeat => {
-                self.next.push(packet.clone());
-                let longest = choose(dice, &[4, 30, 200]);
-                round + 1 + below(dice, longest)
-            }
-        };
-        self.late.entry(arrival).or_default().push(packet);
-    }
+pub fn send(&mut self, packet: Packet) { self.next.push(packet); }
 
-    /// Takes the packets that arrive in a round.
-    pub fn arrivals(&mut self, round: u64) -> Vec<Packet> {
-        self.rules.retain(|rule| round < rule.until);
-        self.next.extend(self.late.remove(&round).unwrap_or_default());
-        std::mem::take(&mut self.next)
-    }
+/// Takes the packets that arrive in a round. Rules apply only here, so a fault also hits the turn at which it has aimed.
+pub fn arrivals(&mut self, round: u64, dice: &mut Dice) -> Vec<Packet> {
+self.rules.retain(|rule| round < rule.until);
+let mut packets = std::mem::take(&mut self.next);
+packets.retain(|packet| {
+let Some(rule) = self.rules.iter().find(|rule| rule.scope.covers(packet) && chance(dice, rule.ppm)) else { return true };
+let arrival = match rule.effect {
+Effect::Lose => return false,
+Effect::Hold => rule.until,
+Effect::Delay => round + 1 + below(dice, 16),
+Effect::Repeat => {
+let longest = choose(dice, &[4, 30, 200, 800]);
+round + below(dice, longest)
+}
+};
+self.late.entry(arrival).or_default().push(packet.clone());
+matches!(rule.effect, Effect::Repeat)
+});
+packets.extend(self.late.remove(&round).unwrap_or_default());
+packets
+}
 
-    /// Ends all rules. What they have delayed arrives in the next round.
-    pub fn heal(&mut self) {
-        self.rules.clear();
-        self.next.extend(std::mem::take(&mut self.late).into_values().flatten());
-    }
+/// Lets all late packets arrive in the next round.
+pub fn flush(&mut self) { self.next.extend(std::mem::take(&mut self.late).into_values().flatten()); }
 }

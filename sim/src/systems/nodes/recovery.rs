@@ -4,7 +4,7 @@
 //! itself would never end.
 
 use engine::node::NEXT_VERSION;
-use serde::{Deserialize, Serialize};
+
 
 use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, Node, TICK_ROUNDS};
@@ -12,58 +12,37 @@ use super::world::{Phase, World, describe};
 use crate::orrery::{consistency, gauges};
 use crate::universe::system::Gauge;
 
-const ELECTION_ROUNDS: u64 = ELECTION_TICKS as u64 * TICK_ROUNDS;
+pub const ELECTION_ROUNDS: u64 = ELECTION_TICKS as u64 * TICK_ROUNDS;
 
 /// The longest legal wait is for a stage without a gateway, which takes up to 72 election timeouts.
 const DEADLINE_ROUNDS: u64 = 250 * ELECTION_ROUNDS;
 
-const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;
-
-/// How an episode ends. Each ending begins with a recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Ending {
-    /// All nodes catch up, the plan is carried out, and each request gets its answer.
-    Recovery,
-    /// The leader stays, and no error has a fault as its excuse.
-    Calm,
-    /// One node stops, and the others recover without it.
-    Outage,
-    /// The clients stop, and each node frees what it holds.
-    Rest,
-}
-
 /// What is not achieved yet.
-enum Obstacle {
+pub enum Obstacle {
     Leader,
     Members,
     Behind(u8),
     Request(u64),
-    Backup(u8),
+    Backup(u8), Forgery(u8),
     Gauge(u8, Gauge),
 }
 
 impl World<'_> {
-    pub fn end_episode(&mut self, ending: Ending) -> Result<(), Broken> {
-        self.recover()?;
-        match ending {
-            Ending::Recovery => Ok(()),
-            Ending::Calm => self.stay_calm(),
-            Ending::Outage => self.survive_outage(),
-            Ending::Rest => self.rest(),
-        }?;
-        // Otherwise one small plan would leave the later episodes without elections.
-        self.plan.priorities.clear();
-        self.plan.voters.append(&mut self.plan.observers);
-        self.voter_sets.insert(self.plan.voters.clone());
-        Ok(())
-    }
-
-    /// Ends all faults. Removed nodes return as observers.
     pub fn recover(&mut self) -> Result<(), Broken> {
+self.heal();
+self.settle()?;
+self.voter_sets = [self.plan.voters.clone()].into();
+for machine in &mut self.machines {
+machine.was_removed = false;
+}
+Ok(())
+}
+
+/// Ends all faults, except that late packets still arrive. Removed nodes return as observers.
+pub fn heal(&mut self) {
         self.record.event(format_args!("the faults have ended"));
         self.phase = Phase::Recovery;
-        self.network.heal();
+        self.network.rules.clear();
         for machine in &mut self.machines {
             machine.until = FaultEnds::default();
             machine.disk.call_off_crash();
@@ -72,19 +51,17 @@ impl World<'_> {
                 self.plan.observers.insert(machine.id);
             }
         }
-        self.settle()?;
-        self.voter_sets = [self.plan.voters.clone()].into();
-        Ok(())
-    }
+}
 
-    fn settle(&mut self) -> Result<(), Broken> {
+/// Waits until all nodes have caught up, the plan is carried out, and the present requests have their answers.
+pub fn settle(&mut self) -> Result<(), Broken> {
         let (round, position) = (self.round, self.model.position());
         self.wait(TICK_ROUNDS, |world| {
             Ok(world.obstacle_of_nodes(position).or_else(|| world.obstacle_of_clients(round)))
         })
     }
 
-    fn wait(&mut self, period: u64, find: impl Fn(&Self) -> Result<Option<Obstacle>, Broken>) -> Result<(), Broken> {
+    pub fn wait(&mut self, period: u64, find: impl Fn(&Self) -> Result<Option<Obstacle>, Broken>) -> Result<(), Broken> {
         let deadline = self.round + DEADLINE_ROUNDS;
         loop {
             self.pass(period)?;
@@ -116,7 +93,7 @@ impl World<'_> {
         };
         let mut due = self.machines.iter().filter(|machine| machine.until.down <= self.round);
         let behind =
-            due.find(|machine| machine.process.as_ref().is_none_or(|it| it.is_stopping || !is_current(&it.node)));
+            due.find(|machine| machine.process.as_ref().is_none_or(|it| it.is_stopping || it.version < it.node.machine().version() || !is_current(&it.node)));
         behind.map(|machine| Obstacle::Behind(machine.id))
     }
 
@@ -127,40 +104,11 @@ impl World<'_> {
         client.map(|client| Obstacle::Request(client.id)).or(process.map(|process| Obstacle::Backup(process.node.id())))
     }
 
-    fn stay_calm(&mut self) -> Result<(), Broken> {
-        // A transfer of the lead may still be under way.
-        self.pass(2 * ELECTION_ROUNDS)?;
-        self.settle()?;
-        self.record.event(format_args!("the cluster is calm"));
-        self.phase = Phase::Calm(self.round + ELECTION_ROUNDS);
-        let term = |world: &Self| world.leader().map(|leader| leader.raft().term());
-        let before = term(self);
-        self.pass(CALM_ROUNDS)?;
-        self.settle()?;
-        self.phase = Phase::Recovery;
-        if term(self) == before {
-            return Ok(());
-        }
-        Err(Broken::liveness("needless-election", "the leader has changed without a fault".into()))
-    }
-
-    fn survive_outage(&mut self) -> Result<(), Broken> {
-        let id = self.any_id();
-        if !self.has_quorum(&self.plan.voters, Some(id)) || self.plan.priorities.contains_key(&id) {
-            return Ok(());
-        }
-        self.record.event(format_args!("n{id} stops until the others have recovered"));
-        self.kill(id);
-        self.machine(id).until.down = u64::MAX;
-        self.pass(ELECTION_ROUNDS)?;
-        self.settle()?;
-        self.machine(id).until.down = 0;
-        Ok(())
-    }
-
-    fn rest(&mut self) -> Result<(), Broken> {
+    /// Stops the clients, and waits until each node has freed what it holds.
+pub fn rest(&mut self) -> Result<(), Broken> {
         self.record.event(format_args!("the clients stop"));
         self.episode = None;
+self.network.flush();
         self.settle()?;
         self.wait(2 * ELECTION_ROUNDS + 1, |world| {
             world.nodes().find_map(|node| world.excess(node).transpose()).transpose()
@@ -201,7 +149,8 @@ impl World<'_> {
                 let waits: Vec<_> = self.nodes().filter_map(|node| Some((node.id(), node.wait_of(*client)?))).collect();
                 ("unanswered", format!("c{client} has no answer, and waits on the nodes for {waits:?}"))
             }
-            Obstacle::Backup(id) => ("backup", format!("a backup of n{id} has not ended")),
+            Obstacle::Forgery(id) => ("forgery", format!("n{id} serves or leads with a forged row")),
+Obstacle::Backup(id) => ("backup", format!("a backup of n{id} has not ended")),
             Obstacle::Gauge(id, Gauge { name, value, bound }) => {
                 (*name, format!("n{id} has {value} {name}, above {bound}"))
             }

@@ -10,8 +10,8 @@ use sim_core::machine::Invalid;
 use sim_core::odds::Fork;
 
 use super::choose;
-use super::faults::{Fault, Step};
-use super::recovery::Ending;
+use super::endings::Ending;
+use super::faults::{self, Fault, Step};
 use super::statement::Action;
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
@@ -64,7 +64,7 @@ impl Scenario {
     pub(in crate::systems) fn draw(source: &Source, overrides: &Overrides) -> Self {
         let random = &mut source.stream("nodes", 0);
         let options = Options {
-            nodes: choose(random, &[3, 3, 3, 3, 4, 5]),
+            nodes: choose(random, &[3, 3, 3, 4, 5]),
             resend_ticks: choose(random, &[3, 5, 12]),
             log_margin: choose(random, &[64, 64, 256, 1_024, 8_192]),
             retention: choose(random, &[3, 3, 8, 30]),
@@ -78,10 +78,9 @@ impl Scenario {
                 knobs.insert(name.into(), value);
             }
         }
-        let faults = Fault::allowed(overrides);
         let count = overrides.ops.map_or(EPISODES, |ops| ops.div_ceil(OPERATIONS_PER_EPISODE));
         let random = &mut source.stream("episodes", 0);
-        let episodes = (0..count).map(|_| Episode::draw(&faults, random)).collect();
+        let episodes = (0..count).map(|_| Episode::draw(overrides, random)).collect();
         Self { seed: source.seed(), options, knobs, episodes, branch: None, fork: None }
     }
 
@@ -126,23 +125,13 @@ impl Scenario {
 }
 
 impl Episode {
-    /// An episode has few kinds of actions and faults, so that each comes several times.
-    fn draw(allowed: &[Fault], random: &mut impl Draw) -> Self {
+    /// An episode has few kinds of actions, so that each comes several times.
+    fn draw(overrides: &Overrides, random: &mut impl Draw) -> Self {
         let mut actions = vec![Action::Write];
         actions.extend((0..=below(random, 3)).map(|_| choose(random, Action::WEIGHTED)));
-        let weighted: Vec<Fault> = allowed.iter().flat_map(|fault| vec![*fault; fault.weight()]).collect();
-        let mut steps = Vec::new();
-        if !weighted.is_empty() {
-            let faults: Vec<Fault> = (0..2 + below(random, 4)).map(|_| choose(random, &weighted)).collect();
-            steps.extend((0..4 + below(random, 24)).map(|_| Step::draw(choose(random, &faults), random)));
-        }
-        let ending = match below(random, 8) {
-            0 => Ending::Rest,
-            1 => Ending::Calm,
-            2 if allowed.contains(&Fault::Kill) => Ending::Outage,
-            _ => Ending::Recovery,
-        };
-        let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[3, 15, 30, 60]));
+        let steps = faults::draw(&Fault::allowed(overrides), random);
+let ending = Ending::draw(overrides, random);
+let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[1, 6, 15, 40]));
         Self { actions, pause_rounds, steps, ending }
     }
 }

@@ -12,11 +12,12 @@ use sim_core::record::Record;
 
 use super::backup::RunningBackup;
 use super::client::{self, Client, Context};
+use super::endings::Ending;
 use super::faults::Fault;
 use super::machine::{FaultEnds, Machine, Node, Process, ROUND_MS, SKEW_ROUNDS, files, new_disk, true_time};
 use super::model::Model;
 use super::network::{Content, Network};
-use super::recovery::Ending;
+
 use super::scenario::{Episode, Scenario};
 use super::statement::SETUP;
 use super::{Broken, choose};
@@ -74,7 +75,7 @@ impl<'a> World<'a> {
                 if id == 1 { node::format(&files(&disk)) } else { node::format_joining(&files(&disk), dice.draw()) };
             formatted.expect("a new disk can be formatted");
             disk.process_crash();
-            Machine { id, disk, process: None, until: FaultEnds::default(), is_damaged: id > 1 }
+            Machine { id, disk, process: None, until: FaultEnds::default(), is_damaged: id > 1, was_removed: false }
         };
         Self {
             machines: ids.clone().map(machine).collect(),
@@ -176,7 +177,7 @@ impl<'a> World<'a> {
     }
 
     fn deliver(&mut self) -> Result<(), Broken> {
-        for packet in self.network.arrivals(self.round) {
+        for packet in self.network.arrivals(self.round, &mut self.dice) {
             self.record.counts.messages += 1;
             if let Content::Reply(reply) = &packet.content {
                 let (clients, mut context) = self.clients();
@@ -229,7 +230,7 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    fn start(&mut self, id: u8, known_nodes: u8) -> Result<(), Broken> {
+    pub fn start(&mut self, id: u8, known_nodes: u8) -> Result<(), Broken> {
         self.record.event(format_args!("n{id} starts"));
         let machine = &mut self.machines[usize::from(id) - 1];
         machine.disk.restart();
@@ -285,7 +286,7 @@ impl<'a> World<'a> {
         machine.is_damaged &= node.is_recovering() || node.raft().lacks_state();
         process.check(&machine.disk, &mut self.monitor, &mut self.model)?;
         for packet in process.output() {
-            self.network.send(packet, self.round, &mut self.dice);
+            self.network.send(packet);
         }
         match process.is_stopping.then(|| process.node.shut_down()) {
             Some(Ok(true)) => self.kill(id),
@@ -303,7 +304,7 @@ impl<'a> World<'a> {
                 !machine.disk.is_running() || error.is_full() && self.round < machine.until.full
             }
             // It may have been no member when the others agreed on the new version.
-            node::Error::TooOld { .. } => self.version == node::NEXT_VERSION,
+            node::Error::TooOld { .. } => machine.was_removed,
             _ => false,
         };
         self.kill(id);
