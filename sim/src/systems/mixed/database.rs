@@ -24,7 +24,10 @@ pub trait Database {
     /// Whether only VACUUM FULL removes old versions in this run.
     fn keeps_history(&self) -> bool;
 
-    /// The virtual time in nanoseconds.
+    /// Whether the nodes may disagree about the time in this run.
+fn has_wrong_clocks(&self) -> bool;
+
+/// The virtual time in nanoseconds.
     fn now_ns(&self) -> u64;
 
     fn sleep(&self, duration: Duration) -> LocalBoxFuture<'_, ()>;

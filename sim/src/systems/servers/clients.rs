@@ -17,10 +17,9 @@ use crate::run::verdict::Verdict;
 use crate::systems::mixed::{Client, Connecting, Database, Failure, Request};
 
 /// The errors that any fault can cause. Before the first fault, nothing explains them.
-const OF_FAULTS: [SqlState; 6] = [
+const OF_FAULTS: [SqlState; 5] = [
     SqlState::TRANSACTION_ROLLBACK,
     SqlState::STATEMENT_COMPLETION_UNKNOWN,
-    SqlState::SNAPSHOT_TOO_OLD,
     SqlState::CANNOT_CONNECT_NOW,
     SqlState::ADMIN_SHUTDOWN,
     SqlState::CONNECTION_FAILURE,
@@ -57,7 +56,9 @@ impl Database for Rc<World> {
         self.scenario.retention / ENTRIES_PER_OPERATION > self.scenario.operations
     }
 
-    fn now_ns(&self) -> u64 {
+    fn has_wrong_clocks(&self) -> bool { self.scenario.has_wrong_clocks() }
+
+fn now_ns(&self) -> u64 {
         elapsed().as_nanos() as u64
     }
 

@@ -390,10 +390,11 @@ impl World {
         }
     }
 
-    /// Whether a fault of a disk in this run explains that a client has got this error.
+    /// Whether a particular fault in this run explains that a client has got this error.
     pub(super) fn excuses(&self, state: SqlState) -> bool {
         match state {
-            SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
+            SqlState::SNAPSHOT_TOO_OLD => self.record.was_disturbed() && (self.has_collected.get() || self.scenario.has_wrong_clocks()),
+SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
             SqlState::IO_ERROR => self.machines().iter().any(|machine| machine.disk_errors() > 0),
             _ => false,
         }

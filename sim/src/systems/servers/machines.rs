@@ -50,7 +50,9 @@ pub struct World {
     pub active_faults: Cell<u32>,
     /// Set from the first fault until [`World::heal`].
     pub(super) is_disturbed: Cell<bool>,
-    pub(super) triggers: Triggers,
+    /// Whether any node has moved its watermark.
+pub(super) has_collected: Cell<bool>,
+pub(super) triggers: Triggers,
     pub(super) overdue: RefCell<Vec<Overdue>>,
     pub(super) branch: BranchState,
     /// `None` after [`World::end_monitoring`].
@@ -193,7 +195,8 @@ impl World {
             runtime: network.runtime(ip_of(OUTSIDE), 100),
             active_faults: Cell::new(0),
             is_disturbed: Cell::new(false),
-            triggers: Triggers::new(scenario.seed),
+            has_collected: Cell::new(false),
+triggers: Triggers::new(scenario.seed),
             overdue: RefCell::default(),
             branch: BranchState::new(&scenario),
             monitor: RefCell::new(Some(Monitor::new(usize::from(u8::MAX) + 1))),
@@ -278,7 +281,8 @@ impl World {
             inspection: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
-        self.machines.borrow_mut().push(Rc::clone(&machine));
+        if !self.scenario.has_wrong_clocks() { self.network.set_clock(ip_of(number), 0); }
+self.machines.borrow_mut().push(Rc::clone(&machine));
         machine
     }
 
@@ -355,7 +359,9 @@ impl World {
         let mut listeners = Listeners::default();
         listeners.clients.push(self.network.listen(sql).await);
         listeners.peers.push(self.network.listen(peer).await);
-        let runtime = self.network.runtime(ip_of(machine.number), 90 + self.below(21) as u32);
+        let drift_percent = if self.scenario.has_wrong_clocks() { 10 } else { 1 };
+let pace_percent = 100 - drift_percent + self.below(2 * drift_percent + 1);
+let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32);
         let files = machine.unlock().map_err(node::Error::from)?;
         let settings = self.settings(machine, join);
         let observer = ProcessObserver::new(self, machine);

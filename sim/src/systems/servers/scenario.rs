@@ -7,7 +7,7 @@ use sim_core::odds::Fork;
 
 use super::super::alone::Overrides;
 use super::environment::Environment;
-use super::faults::{self, Step};
+use super::faults::{self, Fault, Step};
 use super::stores::Store;
 use super::trials::Trial;
 use crate::hardware::draw::{MILLION, below, chance};
@@ -92,7 +92,10 @@ impl Scenario {
         Self { operations: work.operations.len() as u32, work: Some(work), ..self.clone() }
     }
 
-    pub(super) fn shape(&self) -> Shape {
+    /// Whether clocks may differ by more than the nodes tolerate.
+pub(super) fn has_wrong_clocks(&self) -> bool { self.steps.iter().any(|step| step.fault == Fault::ClockJump) }
+
+pub(super) fn shape(&self) -> Shape {
         Shape { clients: self.clients, lists: self.lists }
     }
 
