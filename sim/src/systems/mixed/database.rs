@@ -25,9 +25,9 @@ pub trait Database {
     fn keeps_history(&self) -> bool;
 
     /// Whether the nodes may disagree about the time in this run.
-fn has_wrong_clocks(&self) -> bool;
+    fn has_wrong_clocks(&self) -> bool;
 
-/// The virtual time in nanoseconds.
+    /// The virtual time in nanoseconds.
     fn now_ns(&self) -> u64;
 
     fn sleep(&self, duration: Duration) -> LocalBoxFuture<'_, ()>;

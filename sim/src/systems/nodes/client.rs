@@ -166,9 +166,9 @@ impl Client {
         }
         self.connection = None;
         self.gateway = 1 + below(context.dice, context.options.nodes.into()) as u8;
-// A late retry meets an outcome that has expired, or a node that has got it with a snapshot.
-let is_late = self.operation.is_retry && context.phase == Phase::Faults && chance(context.dice, 100_000);
-self.next_round = if is_late { context.round + below(context.dice, 400) } else { 0 };
+        // A late retry meets an outcome that has expired, or a node that has got it with a snapshot.
+        let is_late = self.operation.is_retry && context.phase == Phase::Faults && chance(context.dice, 100_000);
+        self.next_round = if is_late { context.round + below(context.dice, 400) } else { 0 };
     }
 
     pub fn receive(&mut self, reply: &Reply, context: &mut Context<'_>) -> Result<(), Broken> {
@@ -235,11 +235,13 @@ self.next_round = if is_late { context.round + below(context.dice, 400) } else {
             context.model.settle(id, committed.map(|index| (index, output)))?;
         }
         if let Some(index) = committed {
-let time = context.model.states[index as usize].time;
-let possible = true_time(operation.first_round)..true_time(context.round + SKEW_ROUNDS);
-context.model.require(possible.contains(&time), "wrong-time", || format!("entry {index} has the time {time}, outside of {possible:?}"))?;
-}
-let statement = operation.statements.pop_front().expect("the request was for a statement");
+            let time = context.model.states[index as usize].time;
+            let possible = true_time(operation.first_round)..true_time(context.round + SKEW_ROUNDS);
+            context.model.require(possible.contains(&time), "wrong-time", || {
+                format!("entry {index} has the time {time}, outside of {possible:?}")
+            })?;
+        }
+        let statement = operation.statements.pop_front().expect("the request was for a statement");
         match (statement, &mut operation.effects) {
             (Statement::Begin(_), effects) => *effects = Some(Effects::default()),
             (Statement::Commit | Statement::Rollback, effects) => *effects = None,

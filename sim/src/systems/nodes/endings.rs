@@ -24,143 +24,156 @@ const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
-Recovery,
-/// One node stops, and the others recover without it.
-Outage,
-/// The leader stays, and no error has a fault as its excuse.
-Calm,
-/// The same, though packets come twice.
-Repetition,
-/// The same, though one clock is wrong.
-WrongClock,
-/// The clients stop, and each node frees what it holds.
-Rest,
-/// After a rest, a node with a forged row stops serving, and a restart repairs it.
-Forgery,
+    Recovery,
+    /// One node stops, and the others recover without it.
+    Outage,
+    /// The leader stays, and no error has a fault as its excuse.
+    Calm,
+    /// The same, though packets come twice.
+    Repetition,
+    /// The same, though one clock is wrong.
+    WrongClock,
+    /// The clients stop, and each node frees what it holds.
+    Rest,
+    /// After a rest, a node with a forged row stops serving, and a restart repairs it.
+    Forgery,
 }
 
 impl Ending {
-pub fn draw(overrides: &Overrides, random: &mut impl Draw) -> Self {
-let allows = |name| is_allowed(name, overrides);
-match below(random, 20) {
-0..2 if allows(FaultName::Messages) => Self::Repetition,
-2 if allows(FaultName::Clock) => Self::WrongClock,
-0..3 => Self::Calm,
-3 if allows(FaultName::Damage) => Self::Forgery,
-3..5 => Self::Rest,
-5..12 if allows(FaultName::Kill) => Self::Outage,
-_ => Self::Recovery,
-}
-}
+    pub fn draw(overrides: &Overrides, random: &mut impl Draw) -> Self {
+        let allows = |name| is_allowed(name, overrides);
+        match below(random, 20) {
+            0..2 if allows(FaultName::Messages) => Self::Repetition,
+            2 if allows(FaultName::Clock) => Self::WrongClock,
+            0..3 => Self::Calm,
+            3 if allows(FaultName::Damage) => Self::Forgery,
+            3..5 => Self::Rest,
+            5..12 if allows(FaultName::Kill) => Self::Outage,
+            _ => Self::Recovery,
+        }
+    }
 }
 
 impl World<'_> {
-pub fn end_episode(&mut self, ending: Ending) -> Result<(), Broken> {
-if ending == Ending::Outage { self.survive_outage()?; }
-self.recover()?;
-match ending {
-Ending::Recovery | Ending::Outage => {}
-Ending::Calm | Ending::Repetition | Ending::WrongClock => self.stay_calm(ending)?,
-Ending::Rest => self.rest()?,
-Ending::Forgery => self.find_forgery()?,
-}
-// Otherwise one small plan would leave the later episodes without elections.
-self.plan.priorities.clear();
-self.plan.voters.append(&mut self.plan.observers);
-self.voter_sets.insert(self.plan.voters.clone());
-Ok(())
-}
+    pub fn end_episode(&mut self, ending: Ending) -> Result<(), Broken> {
+        if ending == Ending::Outage {
+            self.survive_outage()?;
+        }
+        self.recover()?;
+        match ending {
+            Ending::Recovery | Ending::Outage => {}
+            Ending::Calm | Ending::Repetition | Ending::WrongClock => self.stay_calm(ending)?,
+            Ending::Rest => self.rest()?,
+            Ending::Forgery => self.find_forgery()?,
+        }
+        // Otherwise one small plan would leave the later episodes without elections.
+        self.plan.priorities.clear();
+        self.plan.voters.append(&mut self.plan.observers);
+        self.voter_sets.insert(self.plan.voters.clone());
+        Ok(())
+    }
 
-fn survive_outage(&mut self) -> Result<(), Broken> {
-let id = self.leader().map(Node::id).filter(|_| chance(&mut self.dice, 600_000)).unwrap_or_else(|| self.any_id());
-// A plan waits for each of its new voters.
-let can_be_spared = self.voter_sets.iter().all(|voters| voters.contains(&id) && self.has_quorum(voters, Some(id)));
-if !can_be_spared || self.plan.priorities.contains_key(&id) { return Ok(()); }
-self.heal();
-self.record.event(format_args!("n{id} stops until the others have recovered"));
-self.kill(id);
-self.machine(id).until.down = u64::MAX;
-self.settle()
-}
+    fn survive_outage(&mut self) -> Result<(), Broken> {
+        let id =
+            self.leader().map(Node::id).filter(|_| chance(&mut self.dice, 600_000)).unwrap_or_else(|| self.any_id());
+        // A plan waits for each of its new voters.
+        let can_be_spared =
+            self.voter_sets.iter().all(|voters| voters.contains(&id) && self.has_quorum(voters, Some(id)));
+        if !can_be_spared || self.plan.priorities.contains_key(&id) {
+            return Ok(());
+        }
+        self.heal();
+        self.record.event(format_args!("n{id} stops until the others have recovered"));
+        self.kill(id);
+        self.machine(id).until.down = u64::MAX;
+        self.settle()
+    }
 
-/// Waits out late packets, and a transfer of the lead that may be under way. Repeats greetings, which may have got lost.
-fn quiet_down(&mut self) -> Result<(), Broken> {
-self.network.flush();
-let ids = 1..=self.scenario.options.nodes;
-for node in self.nodes_mut() {
-let own = node.id();
-ids.clone().filter(|peer| *peer != own).for_each(|peer| node.greet(peer));
-}
-self.pass(2 * ELECTION_ROUNDS)?;
-self.settle()
-}
+    /// Waits out late packets, and a transfer of the lead that may be under way. Repeats greetings, which may have got lost.
+    fn quiet_down(&mut self) -> Result<(), Broken> {
+        self.network.flush();
+        let ids = 1..=self.scenario.options.nodes;
+        for node in self.nodes_mut() {
+            let own = node.id();
+            ids.clone().filter(|peer| *peer != own).for_each(|peer| node.greet(peer));
+        }
+        self.pass(2 * ELECTION_ROUNDS)?;
+        self.settle()
+    }
 
-fn running(&mut self, id: u8) -> &mut Process { self.machine(id).process.as_mut().expect("all nodes have recovered") }
+    fn running(&mut self, id: u8) -> &mut Process {
+        self.machine(id).process.as_mut().expect("all nodes have recovered")
+    }
 
-fn stay_calm(&mut self, ending: Ending) -> Result<(), Broken> {
-self.quiet_down()?;
-self.record.event(format_args!("the cluster is calm"));
-self.phase = Phase::Calm(self.round + ELECTION_ROUNDS);
-let term = |world: &Self| world.leader().map(|leader| leader.raft().term());
-let before = term(self);
-let id = self.any_id();
-if ending == Ending::WrongClock {
-let error_ms = choose(&mut self.dice, &[-3_600_000, -2_000, 2_000, 3_600_000]);
-self.record.event(format_args!("the clock of n{id} is off by {error_ms} ms"));
-self.record.count_fault("clock jump", 1);
-self.running(id).clock_error_ms = error_ms;
-} else if ending == Ending::Repetition {
-let until = self.round + CALM_ROUNDS;
-self.network.rules.push(Rule { scope: Scope::All, effect: Effect::Repeat, ppm: 700_000, until });
-}
-self.pass(CALM_ROUNDS)?;
-self.running(id).clock_error_ms = 0;
-self.pass(2 * ELECTION_ROUNDS)?;
-self.settle()?;
-self.phase = Phase::Recovery;
-if term(self) == before { return Ok(()); }
-Err(Broken::liveness("needless-election", "the leader has changed without a fault".into()))
-}
+    fn stay_calm(&mut self, ending: Ending) -> Result<(), Broken> {
+        self.quiet_down()?;
+        self.record.event(format_args!("the cluster is calm"));
+        self.phase = Phase::Calm(self.round + ELECTION_ROUNDS);
+        let term = |world: &Self| world.leader().map(|leader| leader.raft().term());
+        let before = term(self);
+        let id = self.any_id();
+        if ending == Ending::WrongClock {
+            let error_ms = choose(&mut self.dice, &[-3_600_000, -2_000, 2_000, 3_600_000]);
+            self.record.event(format_args!("the clock of n{id} is off by {error_ms} ms"));
+            self.record.count_fault("clock jump", 1);
+            self.running(id).clock_error_ms = error_ms;
+        } else if ending == Ending::Repetition {
+            let until = self.round + CALM_ROUNDS;
+            self.network.rules.push(Rule { scope: Scope::All, effect: Effect::Repeat, ppm: 700_000, until });
+        }
+        self.pass(CALM_ROUNDS)?;
+        self.running(id).clock_error_ms = 0;
+        self.pass(2 * ELECTION_ROUNDS)?;
+        self.settle()?;
+        self.phase = Phase::Recovery;
+        if term(self) == before {
+            return Ok(());
+        }
+        Err(Broken::liveness("needless-election", "the leader has changed without a fault".into()))
+    }
 
-fn find_forgery(&mut self) -> Result<(), Broken> {
-self.rest()?;
-let id = self.any_id();
-if !self.has_quorum(&self.plan.voters, Some(id)) || !self.plan.priorities.is_empty() { return Ok(()); }
-self.quiet_down()?;
-self.record.event(format_args!("a row of n{id} is forged"));
-self.record.count_fault("forged row", 1);
-self.kill(id);
-forge(&self.machines[usize::from(id) - 1].disk, &mut self.dice).map_err(mvcc::Error::from)?;
-self.start(id, self.scenario.options.nodes)?;
-self.running(id).data = Data::Forged;
-self.wait(ELECTION_ROUNDS, |world| {
-let node = world.nodes().find(|node| node.id() == id).expect("no fault stops it");
-let is_outvoted = node.replica_state() == ReplicaState::Outvoted;
-// The row may have been collected, or there was none.
-let is_over = is_outvoted && !node.serves_clients() && node.raft().role() != Role::Leader || world.model.has_data_of(node)?;
-Ok((!is_over).then_some(Obstacle::Forgery(id)))
-})?;
-self.machine(id).is_damaged = true;
-self.kill(id);
-self.recover()
-}
+    fn find_forgery(&mut self) -> Result<(), Broken> {
+        self.rest()?;
+        let id = self.any_id();
+        if !self.has_quorum(&self.plan.voters, Some(id)) || !self.plan.priorities.is_empty() {
+            return Ok(());
+        }
+        self.quiet_down()?;
+        self.record.event(format_args!("a row of n{id} is forged"));
+        self.record.count_fault("forged row", 1);
+        self.kill(id);
+        forge(&self.machines[usize::from(id) - 1].disk, &mut self.dice).map_err(mvcc::Error::from)?;
+        self.start(id, self.scenario.options.nodes)?;
+        self.running(id).data = Data::Forged;
+        self.wait(ELECTION_ROUNDS, |world| {
+            let node = world.nodes().find(|node| node.id() == id).expect("no fault stops it");
+            let is_outvoted = node.replica_state() == ReplicaState::Outvoted;
+            // The row may have been collected, or there was none.
+            let is_over = is_outvoted && !node.serves_clients() && node.raft().role() != Role::Leader
+                || world.model.has_data_of(node)?;
+            Ok((!is_over).then_some(Obstacle::Forgery(id)))
+        })?;
+        self.machine(id).is_damaged = true;
+        self.kill(id);
+        self.recover()
+    }
 }
 
 /// Changes the padding of one row through the storage engine, so that no checksum of a file notices it.
 fn forge(disk: &SimDisk, dice: &mut Dice) -> Result<(), storage::Error> {
-disk.restart();
-let mut store = STORAGE.open(files(disk), STORE, Freshness::Kept)?;
-let mut rows = Vec::new();
-for pair in store.scan((Unbounded, Unbounded)) {
-let (key, mut value) = pair?;
-if let Some(start) = value.windows(8).position(|bytes| bytes == b"xxxxxxxx") {
-value[start + 4] = b'y';
-rows.push((key, Some(value)));
-}
-}
-let chosen = below(dice, rows.len() as u64) as usize;
-store.apply(Batch { operations: rows.into_iter().skip(chosen).take(1).collect() })?;
-store.flush()?;
-disk.process_crash();
-Ok(())
+    disk.restart();
+    let mut store = STORAGE.open(files(disk), STORE, Freshness::Kept)?;
+    let mut rows = Vec::new();
+    for pair in store.scan((Unbounded, Unbounded)) {
+        let (key, mut value) = pair?;
+        if let Some(start) = value.windows(8).position(|bytes| bytes == b"xxxxxxxx") {
+            value[start + 4] = b'y';
+            rows.push((key, Some(value)));
+        }
+    }
+    let chosen = below(dice, rows.len() as u64) as usize;
+    store.apply(Batch { operations: rows.into_iter().skip(chosen).take(1).collect() })?;
+    store.flush()?;
+    disk.process_crash();
+    Ok(())
 }

@@ -70,10 +70,10 @@ enum Aim {
     /// A candidate, or a leader with entries that are not committed.
     Uncommitted,
     /// A leader that has just appended a configuration or a reinstatement.
-Reconfiguring,
-/// A gateway on which a commit is under way.
-Committing,
-/// A node that needs a snapshot or its vote.
+    Reconfiguring,
+    /// A gateway on which a commit is under way.
+    Committing,
+    /// A node that needs a snapshot or its vote.
     Behind,
 }
 
@@ -101,15 +101,15 @@ pub fn names() -> Vec<FaultName> {
 }
 
 pub fn is_allowed(name: FaultName, overrides: &Overrides) -> bool {
-match overrides.faults.unwrap_or_default() {
-FaultsMode::None => false,
-FaultsMode::Light => FaultName::Crash.covers(name),
-FaultsMode::Full => overrides.only().is_none_or(|names| names.contains(&name)),
-}
+    match overrides.faults.unwrap_or_default() {
+        FaultsMode::None => false,
+        FaultsMode::Light => FaultName::Crash.covers(name),
+        FaultsMode::Full => overrides.only().is_none_or(|names| names.contains(&name)),
+    }
 }
 
 impl Fault {
-pub fn allowed(overrides: &Overrides) -> Vec<Self> {
+    pub fn allowed(overrides: &Overrides) -> Vec<Self> {
         FAULTS.into_iter().filter(|(_, _, name, _)| is_allowed(*name, overrides)).map(|(fault, ..)| fault).collect()
     }
 
@@ -131,35 +131,44 @@ pub fn allowed(overrides: &Overrides) -> Vec<Self> {
 
 /// Draws the faults of an episode. They are of few kinds, so that each comes several times.
 pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
-let mut steps = Vec::new();
-if allowed.is_empty() { return steps; }
-// Some faults of the network last for the whole episode.
-for fault in [Fault::Loss, Fault::Repetition] {
-if allowed.contains(&fault) && chance(random, 400_000) {
-steps.push(Step { fault, aim: Aim::Any, for_rounds: u16::MAX, pause_rounds: 40 });
-}
-}
-let weighted: Vec<Fault> = allowed.iter().flat_map(|fault| vec![*fault; fault.weight()]).collect();
-let faults: Vec<Fault> = (0..2 + below(random, 4)).map(|_| choose(random, &weighted)).collect();
-for _ in 0..2 + below(random, 20) {
-let step = Step::draw(choose(random, &faults), random);
-if matches!(step.fault, Fault::Members | Fault::Wipe) && allowed.contains(&Fault::Partition) && chance(random, 400_000) {
-// The entry that this fault leads to is likely to be replaced.
-steps.push(Step { for_rounds: 0, pause_rounds: step.pause_rounds % 8, ..step });
-steps.push(Step { fault: Fault::Partition, aim: Aim::Reconfiguring, for_rounds: 70, pause_rounds: 40 });
-} else {
-steps.push(step);
-}
-}
-steps
+    let mut steps = Vec::new();
+    if allowed.is_empty() {
+        return steps;
+    }
+    // Some faults of the network last for the whole episode.
+    for fault in [Fault::Loss, Fault::Repetition] {
+        if allowed.contains(&fault) && chance(random, 400_000) {
+            steps.push(Step { fault, aim: Aim::Any, for_rounds: u16::MAX, pause_rounds: 40 });
+        }
+    }
+    let weighted: Vec<Fault> = allowed.iter().flat_map(|fault| vec![*fault; fault.weight()]).collect();
+    let faults: Vec<Fault> = (0..2 + below(random, 4)).map(|_| choose(random, &weighted)).collect();
+    for _ in 0..2 + below(random, 20) {
+        let step = Step::draw(choose(random, &faults), random);
+        if matches!(step.fault, Fault::Members | Fault::Wipe)
+            && allowed.contains(&Fault::Partition)
+            && chance(random, 400_000)
+        {
+            // The entry that this fault leads to is likely to be replaced.
+            steps.push(Step { for_rounds: 0, pause_rounds: step.pause_rounds % 8, ..step });
+            steps.push(Step { fault: Fault::Partition, aim: Aim::Reconfiguring, for_rounds: 70, pause_rounds: 40 });
+        } else {
+            steps.push(step);
+        }
+    }
+    steps
 }
 
-impl Step { fn draw(fault: Fault, random: &mut impl Draw) -> Self {
+impl Step {
+    fn draw(fault: Fault, random: &mut impl Draw) -> Self {
         let longest = choose(random, &[8, 50, 80, LONGEST_ROUNDS]);
         let longest_pause = choose(random, &[4, 20, 60]);
         Self {
             fault,
-            aim: choose(random, &[Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Committing, Aim::Behind]),
+            aim: choose(
+                random,
+                &[Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Committing, Aim::Behind],
+            ),
             for_rounds: below(random, longest) as u16,
             pause_rounds: below(random, longest_pause) as u8,
         }
@@ -183,7 +192,7 @@ impl World<'_> {
     fn await_target(&mut self, aim: Aim, previous: u8) -> Result<u8, Broken> {
         let any = self.any_id();
         let clients: Vec<u64> = self.clients.iter().map(|client| client.id).collect();
-let fits = |node: &&Node| {
+        let fits = |node: &&Node| {
             let raft = node.raft();
             let leads = raft.role() == Role::Leader;
             match aim {
@@ -192,11 +201,14 @@ let fits = |node: &&Node| {
                 Aim::Leader => leads,
                 Aim::Uncommitted => raft.role() == Role::Candidate || leads && raft.commit_index() < raft.last_index(),
                 Aim::Reconfiguring => {
-let uncommitted = raft.entries(raft.commit_index() + 1, raft.last_index());
-leads && uncommitted.iter().any(|entry| matches!(entry.payload, Payload::Members(_) | Payload::Reinstate { .. }))
-}
-Aim::Committing => clients.iter().any(|client| matches!(node.wait_of(*client), Some(Wait::Commit(_)))),
-Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
+                    let uncommitted = raft.entries(raft.commit_index() + 1, raft.last_index());
+                    leads
+                        && uncommitted
+                            .iter()
+                            .any(|entry| matches!(entry.payload, Payload::Members(_) | Payload::Reinstate { .. }))
+                }
+                Aim::Committing => clients.iter().any(|client| matches!(node.wait_of(*client), Some(Wait::Commit(_)))),
+                Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
             }
         };
         for _ in 0..AIM_ROUNDS {
@@ -230,8 +242,8 @@ Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
                 let dice = &mut self.dice;
                 let rule = match fault {
                     Fault::Loss if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Lose, dice),
-Fault::Repetition if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Repeat, dice),
-Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
+                    Fault::Repetition if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Repeat, dice),
+                    Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
                     Fault::Delay => Rule::draw(choose(dice, &[Effect::Delay, Effect::Hold]), id, until, dice),
                     Fault::Repetition => Rule::draw(Effect::Repeat, id, until, dice),
                     _ => Rule::partition(id, other, until, dice),
@@ -290,9 +302,9 @@ Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
         if self.has_quorum(&plan.voters, None) {
             self.voter_sets.insert(plan.voters.clone());
             for machine in &mut self.machines {
-machine.was_removed |= !plan.voters.contains(&machine.id) && !plan.observers.contains(&machine.id);
-}
-self.plan = plan;
+                machine.was_removed |= !plan.voters.contains(&machine.id) && !plan.observers.contains(&machine.id);
+            }
+            self.plan = plan;
         }
     }
 

@@ -59,8 +59,8 @@ pub struct Machine {
     pub until: FaultEnds,
     /// Set from the loss of its log or its store until it has both again.
     pub is_damaged: bool,
-/// Whether a plan has left it out since the last recovery.
-pub was_removed: bool,
+    /// Whether a plan has left it out since the last recovery.
+    pub was_removed: bool,
 }
 
 /// The rounds in which the faults of a machine end.
@@ -75,10 +75,10 @@ pub struct FaultEnds {
 /// What is known about the store of a process.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Data {
-/// It was opened or installed, and not yet compared with that of the model.
-Unchecked,
-Checked,
-Forged,
+    /// It was opened or installed, and not yet compared with that of the model.
+    Unchecked,
+    Checked,
+    Forged,
 }
 
 pub struct Process {
@@ -90,8 +90,8 @@ pub struct Process {
     /// The highest cluster version that it supports.
     pub version: u8,
     pub data: Data,
-/// How far a fault has moved its clock.
-pub clock_error_ms: i64,
+    /// How far a fault has moved its clock.
+    pub clock_error_ms: i64,
     has_work: bool,
     jobs: VecDeque<Job>,
     skew_rounds: u64,
@@ -165,7 +165,8 @@ impl Process {
             backups: Vec::new(),
             is_stopping: false,
             version,
-            data: Data::Unchecked, clock_error_ms: 0,
+            data: Data::Unchecked,
+            clock_error_ms: 0,
             has_work: true,
             jobs: VecDeque::new(),
             skew_rounds: below(dice, SKEW_ROUNDS),
@@ -182,7 +183,10 @@ impl Process {
             return Ok(false);
         }
         let node = &mut self.node;
-        node.tell_clocks(true_time(round + self.skew_rounds).saturating_add_signed(self.clock_error_ms), round * ROUND_MS);
+        node.tell_clocks(
+            true_time(round + self.skew_rounds).saturating_add_signed(self.clock_error_ms),
+            round * ROUND_MS,
+        );
         node.hold_chores(is_held);
         if ticks {
             node.step(Input::Tick)?;
@@ -221,7 +225,8 @@ impl Process {
         }
         if node.raft().lacks_state() {
             self.data = Data::Unchecked;
-        } else if node.machine().applied() == model.position() && self.data == Data::Unchecked { self.data = Data::Checked;
+        } else if node.machine().applied() == model.position() && self.data == Data::Unchecked {
+            self.data = Data::Checked;
             disk.unseen(|| model.compare(node))?;
         }
         self.check_listener(model)

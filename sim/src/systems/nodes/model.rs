@@ -192,10 +192,10 @@ impl Model {
     }
 
     pub fn has_data_of(&self, node: &Node) -> Result<bool, Broken> {
-Ok(node.machine().store().digest()? == self.reference.store().digest()?)
-}
+        Ok(node.machine().store().digest()? == self.reference.store().digest()?)
+    }
 
-/// The node must be at the latest position.
+    /// The node must be at the latest position.
     pub fn compare(&mut self, node: &Node) -> Result<(), Broken> {
         let is_equal = self.has_data_of(node)?;
         let position = self.position();

@@ -51,7 +51,7 @@ pub enum Scope {
     To(u8),
     Between(u8, u8),
     About(Topic),
-All,
+    All,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,7 +103,7 @@ impl Scope {
     fn covers(self, &Packet { from, to, ref content }: &Packet) -> bool {
         match self {
             Self::All => true,
-Self::About(topic) => content.topic() == topic,
+            Self::About(topic) => content.topic() == topic,
             _ if from == CLIENTS || to == CLIENTS => false,
             Self::Across(nodes) => (nodes >> from) & 1 != (nodes >> to) & 1,
             Self::From(node) => from == node,
@@ -123,13 +123,14 @@ impl Rule {
     }
 
     /// A rule under which the leader stays, and most requests go through.
-pub fn lasting(effect: Effect, dice: &mut Dice) -> Self {
-let commands = (Scope::About(Topic::Commands), 400_000);
-let (scope, ppm) = choose(dice, &[commands, commands, (Scope::About(Topic::Clients), 150_000), (Scope::All, 80_000)]);
-Self { scope, effect, ppm, until: u64::MAX }
-}
+    pub fn lasting(effect: Effect, dice: &mut Dice) -> Self {
+        let commands = (Scope::About(Topic::Commands), 400_000);
+        let (scope, ppm) =
+            choose(dice, &[commands, commands, (Scope::About(Topic::Clients), 150_000), (Scope::All, 80_000)]);
+        Self { scope, effect, ppm, until: u64::MAX }
+    }
 
-pub fn draw(effect: Effect, node: u8, until: u64, dice: &mut Dice) -> Self {
+    pub fn draw(effect: Effect, node: u8, until: u64, dice: &mut Dice) -> Self {
         use Topic::{Acknowledgements, Appends, Clients, Commands, Elections, Reads, Reports, Snapshots};
         let topics =
             [Elections, Appends, Acknowledgements, Reads, Commands, Commands, Commands, Snapshots, Reports, Clients];
@@ -139,30 +140,36 @@ pub fn draw(effect: Effect, node: u8, until: u64, dice: &mut Dice) -> Self {
 }
 
 impl Network {
-pub fn send(&mut self, packet: Packet) { self.next.push(packet); }
+    pub fn send(&mut self, packet: Packet) {
+        self.next.push(packet);
+    }
 
-/// Takes the packets that arrive in a round. Rules apply only here, so a fault also hits the turn at which it has aimed.
-pub fn arrivals(&mut self, round: u64, dice: &mut Dice) -> Vec<Packet> {
-self.rules.retain(|rule| round < rule.until);
-let mut packets = std::mem::take(&mut self.next);
-packets.retain(|packet| {
-let Some(rule) = self.rules.iter().find(|rule| rule.scope.covers(packet) && chance(dice, rule.ppm)) else { return true };
-let arrival = match rule.effect {
-Effect::Lose => return false,
-Effect::Hold => rule.until,
-Effect::Delay => round + 1 + below(dice, 16),
-Effect::Repeat => {
-let longest = choose(dice, &[4, 30, 200, 800]);
-round + below(dice, longest)
-}
-};
-self.late.entry(arrival).or_default().push(packet.clone());
-matches!(rule.effect, Effect::Repeat)
-});
-packets.extend(self.late.remove(&round).unwrap_or_default());
-packets
-}
+    /// Takes the packets that arrive in a round. Rules apply only here, so a fault also hits the turn at which it has aimed.
+    pub fn arrivals(&mut self, round: u64, dice: &mut Dice) -> Vec<Packet> {
+        self.rules.retain(|rule| round < rule.until);
+        let mut packets = std::mem::take(&mut self.next);
+        packets.retain(|packet| {
+            let Some(rule) = self.rules.iter().find(|rule| rule.scope.covers(packet) && chance(dice, rule.ppm)) else {
+                return true;
+            };
+            let arrival = match rule.effect {
+                Effect::Lose => return false,
+                Effect::Hold => rule.until,
+                Effect::Delay => round + 1 + below(dice, 16),
+                Effect::Repeat => {
+                    let longest = choose(dice, &[4, 30, 200, 800]);
+                    round + below(dice, longest)
+                }
+            };
+            self.late.entry(arrival).or_default().push(packet.clone());
+            matches!(rule.effect, Effect::Repeat)
+        });
+        packets.extend(self.late.remove(&round).unwrap_or_default());
+        packets
+    }
 
-/// Lets all late packets arrive in the next round.
-pub fn flush(&mut self) { self.next.extend(std::mem::take(&mut self.late).into_values().flatten()); }
+    /// Lets all late packets arrive in the next round.
+    pub fn flush(&mut self) {
+        self.next.extend(std::mem::take(&mut self.late).into_values().flatten());
+    }
 }

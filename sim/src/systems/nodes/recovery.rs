@@ -5,7 +5,6 @@
 
 use engine::node::NEXT_VERSION;
 
-
 use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, Node, TICK_ROUNDS};
 use super::world::{Phase, World, describe};
@@ -23,23 +22,24 @@ pub enum Obstacle {
     Members,
     Behind(u8),
     Request(u64),
-    Backup(u8), Forgery(u8),
+    Backup(u8),
+    Forgery(u8),
     Gauge(u8, Gauge),
 }
 
 impl World<'_> {
     pub fn recover(&mut self) -> Result<(), Broken> {
-self.heal();
-self.settle()?;
-self.voter_sets = [self.plan.voters.clone()].into();
-for machine in &mut self.machines {
-machine.was_removed = false;
-}
-Ok(())
-}
+        self.heal();
+        self.settle()?;
+        self.voter_sets = [self.plan.voters.clone()].into();
+        for machine in &mut self.machines {
+            machine.was_removed = false;
+        }
+        Ok(())
+    }
 
-/// Ends all faults, except that late packets still arrive. Removed nodes return as observers.
-pub fn heal(&mut self) {
+    /// Ends all faults, except that late packets still arrive. Removed nodes return as observers.
+    pub fn heal(&mut self) {
         self.record.event(format_args!("the faults have ended"));
         self.phase = Phase::Recovery;
         self.network.rules.clear();
@@ -51,17 +51,21 @@ pub fn heal(&mut self) {
                 self.plan.observers.insert(machine.id);
             }
         }
-}
+    }
 
-/// Waits until all nodes have caught up, the plan is carried out, and the present requests have their answers.
-pub fn settle(&mut self) -> Result<(), Broken> {
+    /// Waits until all nodes have caught up, the plan is carried out, and the present requests have their answers.
+    pub fn settle(&mut self) -> Result<(), Broken> {
         let (round, position) = (self.round, self.model.position());
         self.wait(TICK_ROUNDS, |world| {
             Ok(world.obstacle_of_nodes(position).or_else(|| world.obstacle_of_clients(round)))
         })
     }
 
-    pub fn wait(&mut self, period: u64, find: impl Fn(&Self) -> Result<Option<Obstacle>, Broken>) -> Result<(), Broken> {
+    pub fn wait(
+        &mut self,
+        period: u64,
+        find: impl Fn(&Self) -> Result<Option<Obstacle>, Broken>,
+    ) -> Result<(), Broken> {
         let deadline = self.round + DEADLINE_ROUNDS;
         loop {
             self.pass(period)?;
@@ -92,8 +96,12 @@ pub fn settle(&mut self) -> Result<(), Broken> {
                 && node.machine().applied() >= position
         };
         let mut due = self.machines.iter().filter(|machine| machine.until.down <= self.round);
-        let behind =
-            due.find(|machine| machine.process.as_ref().is_none_or(|it| it.is_stopping || it.version < it.node.machine().version() || !is_current(&it.node)));
+        let behind = due.find(|machine| {
+            machine
+                .process
+                .as_ref()
+                .is_none_or(|it| it.is_stopping || it.version < it.node.machine().version() || !is_current(&it.node))
+        });
         behind.map(|machine| Obstacle::Behind(machine.id))
     }
 
@@ -105,10 +113,10 @@ pub fn settle(&mut self) -> Result<(), Broken> {
     }
 
     /// Stops the clients, and waits until each node has freed what it holds.
-pub fn rest(&mut self) -> Result<(), Broken> {
+    pub fn rest(&mut self) -> Result<(), Broken> {
         self.record.event(format_args!("the clients stop"));
         self.episode = None;
-self.network.flush();
+        self.network.flush();
         self.settle()?;
         self.wait(2 * ELECTION_ROUNDS + 1, |world| {
             world.nodes().find_map(|node| world.excess(node).transpose()).transpose()
@@ -150,7 +158,7 @@ self.network.flush();
                 ("unanswered", format!("c{client} has no answer, and waits on the nodes for {waits:?}"))
             }
             Obstacle::Forgery(id) => ("forgery", format!("n{id} serves or leads with a forged row")),
-Obstacle::Backup(id) => ("backup", format!("a backup of n{id} has not ended")),
+            Obstacle::Backup(id) => ("backup", format!("a backup of n{id} has not ended")),
             Obstacle::Gauge(id, Gauge { name, value, bound }) => {
                 (*name, format!("n{id} has {value} {name}, above {bound}"))
             }

@@ -130,8 +130,8 @@ impl Episode {
         let mut actions = vec![Action::Write];
         actions.extend((0..=below(random, 3)).map(|_| choose(random, Action::WEIGHTED)));
         let steps = faults::draw(&Fault::allowed(overrides), random);
-let ending = Ending::draw(overrides, random);
-let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[1, 6, 15, 40]));
+        let ending = Ending::draw(overrides, random);
+        let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[1, 6, 15, 40]));
         Self { actions, pause_rounds, steps, ending }
     }
 }

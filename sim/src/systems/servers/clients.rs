@@ -56,9 +56,11 @@ impl Database for Rc<World> {
         self.scenario.retention / ENTRIES_PER_OPERATION > self.scenario.operations
     }
 
-    fn has_wrong_clocks(&self) -> bool { self.scenario.has_wrong_clocks() }
+    fn has_wrong_clocks(&self) -> bool {
+        self.scenario.has_wrong_clocks()
+    }
 
-fn now_ns(&self) -> u64 {
+    fn now_ns(&self) -> u64 {
         elapsed().as_nanos() as u64
     }
 

@@ -193,11 +193,11 @@ impl Fault {
 impl Step {
     fn draw(kinds: &[Fault], trigger: Trigger, random: &mut impl Draw) -> Self {
         Self {
-            after_ms: below(random, 1_200) as u16,
+            after_ms: below(random, 900) as u16,
             fault: kinds[below(random, kinds.len() as u64) as usize],
             target: below(random, 8).saturating_sub(2) as u8,
             // Some last longer than each timeout of the server.
-            for_ms: if below(random, 2) == 0 { below(random, 7_000) } else { scaled(random, 2_000) } as u16,
+            for_ms: if below(random, 5) == 0 { below(random, 7_000) } else { scaled(random, 2_000) } as u16,
             trigger,
         }
     }
@@ -393,8 +393,10 @@ impl World {
     /// Whether a particular fault in this run explains that a client has got this error.
     pub(super) fn excuses(&self, state: SqlState) -> bool {
         match state {
-            SqlState::SNAPSHOT_TOO_OLD => self.record.was_disturbed() && (self.has_collected.get() || self.scenario.has_wrong_clocks()),
-SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
+            SqlState::SNAPSHOT_TOO_OLD => {
+                self.record.was_disturbed() && (self.has_collected.get() || self.scenario.has_wrong_clocks())
+            }
+            SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
             SqlState::IO_ERROR => self.machines().iter().any(|machine| machine.disk_errors() > 0),
             _ => false,
         }

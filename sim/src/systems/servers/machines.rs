@@ -51,8 +51,8 @@ pub struct World {
     /// Set from the first fault until [`World::heal`].
     pub(super) is_disturbed: Cell<bool>,
     /// Whether any node has moved its watermark.
-pub(super) has_collected: Cell<bool>,
-pub(super) triggers: Triggers,
+    pub(super) has_collected: Cell<bool>,
+    pub(super) triggers: Triggers,
     pub(super) overdue: RefCell<Vec<Overdue>>,
     pub(super) branch: BranchState,
     /// `None` after [`World::end_monitoring`].
@@ -196,7 +196,7 @@ impl World {
             active_faults: Cell::new(0),
             is_disturbed: Cell::new(false),
             has_collected: Cell::new(false),
-triggers: Triggers::new(scenario.seed),
+            triggers: Triggers::new(scenario.seed),
             overdue: RefCell::default(),
             branch: BranchState::new(&scenario),
             monitor: RefCell::new(Some(Monitor::new(usize::from(u8::MAX) + 1))),
@@ -281,8 +281,10 @@ triggers: Triggers::new(scenario.seed),
             inspection: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
-        if !self.scenario.has_wrong_clocks() { self.network.set_clock(ip_of(number), 0); }
-self.machines.borrow_mut().push(Rc::clone(&machine));
+        if !self.scenario.has_wrong_clocks() {
+            self.network.set_clock(ip_of(number), 0);
+        }
+        self.machines.borrow_mut().push(Rc::clone(&machine));
         machine
     }
 
@@ -360,8 +362,8 @@ self.machines.borrow_mut().push(Rc::clone(&machine));
         listeners.clients.push(self.network.listen(sql).await);
         listeners.peers.push(self.network.listen(peer).await);
         let drift_percent = if self.scenario.has_wrong_clocks() { 10 } else { 1 };
-let pace_percent = 100 - drift_percent + self.below(2 * drift_percent + 1);
-let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32);
+        let pace_percent = 100 - drift_percent + self.below(2 * drift_percent + 1);
+        let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32);
         let files = machine.unlock().map_err(node::Error::from)?;
         let settings = self.settings(machine, join);
         let observer = ProcessObserver::new(self, machine);

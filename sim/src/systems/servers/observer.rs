@@ -111,8 +111,10 @@ impl Observer<Files> for ProcessObserver {
             self.judge(locks::check(node));
         }
         tracing::trace!(at = ?elapsed(), "m{} ends a turn: {}", self.machine.number, describe(node));
-        if !self.world.has_collected.get() { self.world.has_collected.set(node.machine().store().watermark() > 0); }
-self.machine.health.note_turn(node.raft());
+        if !self.world.has_collected.get() {
+            self.world.has_collected.set(node.machine().store().watermark() > 0);
+        }
+        self.machine.health.note_turn(node.raft());
         let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
         self.judge(inspected);
     }

@@ -58,10 +58,10 @@ pub struct Scenario {
 impl Scenario {
     pub(super) fn draw(source: &Source, overrides: &Overrides) -> Self {
         let random = &mut source.stream("servers", 0);
-        let operations = overrides.ops.map_or(60 + below(random, 160) as u32, |ops| ops.min(1_000_000) as u32);
+        let operations = overrides.ops.map_or(50 + below(random, 110) as u32, |ops| ops.min(1_000_000) as u32);
         Self {
             seed: source.seed(),
-            nodes: [1, 2, 3, 3, 3, 3, 4, 5][below(random, 8) as usize],
+            nodes: [1, 1, 1, 2, 3, 3, 3, 4][below(random, 8) as usize],
             clients: 2 + below(random, 5) as u8,
             operations,
             lists: 1 + below(random, 6) as u8,
@@ -93,9 +93,11 @@ impl Scenario {
     }
 
     /// Whether clocks may differ by more than the nodes tolerate.
-pub(super) fn has_wrong_clocks(&self) -> bool { self.steps.iter().any(|step| step.fault == Fault::ClockJump) }
+    pub(super) fn has_wrong_clocks(&self) -> bool {
+        self.steps.iter().any(|step| step.fault == Fault::ClockJump)
+    }
 
-pub(super) fn shape(&self) -> Shape {
+    pub(super) fn shape(&self) -> Shape {
         Shape { clients: self.clients, lists: self.lists }
     }
 

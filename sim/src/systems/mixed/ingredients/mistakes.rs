@@ -66,16 +66,17 @@ impl Ingredient for Action {
             Self::Copy => &[SqlState::INVALID_TEXT_REPRESENTATION, SqlState::UNIQUE_VIOLATION],
             Self::Routine(_) => &[SqlState::RAISE_EXCEPTION],
             // A read of the past is refused after a write.
-Self::Batch { .. } => &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION],
+            Self::Batch { .. } => &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION],
         }
     }
 
     async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
         if matches!(self, Self::Batch { .. }) && session.mix.database.has_wrong_clocks() {
-// A node that does not know the time refuses a read of the past for that reason first.
-session.errors = &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
-}
-let spoil = |rows: Rows| {
+            // A node that does not know the time refuses a read of the past for that reason first.
+            session.errors =
+                &[SqlState::DIVISION_BY_ZERO, SqlState::ACTIVE_TRANSACTION, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
+        }
+        let spoil = |rows: Rows| {
             format!("UPDATE {} SET n = n + 1, tag = k WHERE k {}", rows.table.name(), rows.test(session.mix))
         };
         let request = match *self {
