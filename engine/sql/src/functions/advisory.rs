@@ -17,7 +17,9 @@ macro_rules! functions {
             $(Scalar::of_session($name, &[Argument::INTEGER], DataType::$result, |claims, args| $call(claims, named(args, $mode)))$(.$flag())*,
             Scalar::of_session($name, &[Argument::INTEGER; 2], DataType::$result, |claims, args| $call(claims, named(args, $mode)))$(.$flag())*,)*
             Scalar::of_session("pg_advisory_unlock_all", &[], DataType::Text, |claims, _| {
-                of_session(claims).clear();
+                for lock in std::mem::take(of_session(claims)) {
+                    note_release(claims, lock);
+                }
                 void()
             }),
             Scalar::of_session("pg_backend_pid", &[], DataType::Integer, |claims, _| {
@@ -73,11 +75,15 @@ fn try_lock(claims: &mut Claims, lock: Lock) -> Value {
 fn unlock(claims: &mut Claims, lock: Lock) -> Value {
     let Some(position) = of_session(claims).iter().rposition(|other| *other == lock) else { return false.into() };
     of_session(claims).remove(position);
-    // A statement that takes and releases a lock must wait for it too.
+    note_release(claims, lock);
+    true.into()
+}
+
+/// A statement that takes and releases a lock must wait for it too.
+fn note_release(claims: &mut Claims, lock: Lock) {
     if !claims.attempt.known.advisory.contains(&lock) {
         claims.attempt.momentary.push(lock);
     }
-    true.into()
 }
 
 fn lock_for_transaction(claims: &mut Claims, Lock { key, mode, .. }: Lock) -> Value {
