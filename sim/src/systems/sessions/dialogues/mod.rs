@@ -70,7 +70,7 @@ impl Topic {
         (Self::Prepared, 0),
         (Self::Privileges, 0),
         (Self::Queries, 2),
-        (Self::Queues, 0),
+        (Self::Queues, 4),
         (Self::Races, 10),
         (Self::Schemas, 4),
         (Self::Startup, 1),

@@ -32,6 +32,8 @@ const LOCKING: [[&str; 3]; 4] =
     [["off"; 3], ["read committed"; 3], ["read committed", "off", "read committed"], ["on", "off", "off"]];
 
 const LEVELS: [Level; 4] = [Level::ReadCommitted, Level::Snapshot, Level::Serializable, Level::Serializable];
+const BEGINNINGS: [&str; 4] =
+    ["BEGIN", "BEGIN", "BEGIN; SET TRANSACTION", "BEGIN READ ONLY; SET TRANSACTION READ WRITE,"];
 const MAINTENANCE: [&str; 5] = ["VACUUM", "VACUUM FULL", "ANALYZE @0", "ANALYZE @1", "REINDEX TABLE @1"];
 
 struct Race<'s> {
@@ -141,7 +143,7 @@ impl Race<'_> {
         }
         let level = self.scene.choose(&LEVELS);
         // With implicit locks, only the first query takes the snapshot.
-        client.set_up(&format!("BEGIN ISOLATION LEVEL {}; SELECT 1", level.sql()))?;
+        client.set_up(&format!("{} ISOLATION LEVEL {}; SELECT 1", self.scene.choose(&BEGINNINGS), level.sql()))?;
         let mut transaction = Transaction::begin(level, self.commits, &self.latest);
         if self.scene.one_in(3) {
             client.set_up("SAVEPOINT s")?;

@@ -28,6 +28,10 @@ pub const ALTERED: usize = FIRST_DATA + TABLES * SUFFIXES.len();
 pub const COUNT: usize = ALTERED + 1;
 pub const DATA: KeySet = (1 << ALTERED) - (1 << FIRST_DATA);
 
+pub fn is_row(key: usize) -> bool {
+    DATA & 1 << key != 0 && SUFFIXES[(key - FIRST_DATA) % SUFFIXES.len()][0] == 0x18
+}
+
 /// In ascending order.
 pub static KEYS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     let object = vec![space::OBJECT, b't'];

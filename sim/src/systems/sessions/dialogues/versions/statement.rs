@@ -163,8 +163,9 @@ impl Statement<'_, '_> {
 
     /// `view` sees so many `writes`.
     fn look_up(&mut self, view: &dyn Transaction, writes: usize) -> Checked {
-        let read = self.round.scene.choose(&READS);
         let wanted: Vec<usize> = (0..self.round.scene.choose(&[1, 1, 1, 3])).map(|_| self.draw_key()).collect();
+        // Only rows are read in bulk.
+        let read = if wanted.len() > 1 { Read::Data } else { self.round.scene.choose(&READS) };
         self.round.record(format!("the keys {wanted:?} are read for {read:?} after {writes} writes"));
         let mut found = vec![None; wanted.len()];
         let first = &KEYS[wanted[0]];

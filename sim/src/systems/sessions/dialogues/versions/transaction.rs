@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use engine::mvcc::{Commit, Conflict, Isolation, Known, Mark, Outgoing, Savepoint, StageId, Txn, View};
+use engine::mvcc::{Commit, Conflict, Head, Isolation, Known, Mark, Outgoing, Savepoint, StageId, Txn, View};
 
 use super::keys::{self, KeySet};
 use super::model::{Claimed, Model};
@@ -38,6 +38,13 @@ impl Running {
         let isolation = round.scene.choose(&[Isolation::ReadCommitted, Isolation::Snapshot, Isolation::Serializable]);
         let is_read_only = round.scene.one_in(10);
         let mut txn = Txn::new(snapshot, isolation, is_read_only);
+        if !is_read_only && round.scene.one_in(4) {
+            // SET TRANSACTION and a late first query lead to the same.
+            txn = Txn::new(0, Isolation::Snapshot, true);
+            txn.set_isolation(isolation);
+            txn.allow_writes();
+            txn.begin_at(snapshot);
+        }
         if let Some(bytes) = round.memory {
             txn = txn.within_memory(bytes);
         }
@@ -47,6 +54,9 @@ impl Running {
         let mut running = Self { txn, model, savepoints: Vec::new() };
         if round.scene.one_in(2) {
             running.take_locks(round);
+        } else if round.scene.one_in(3) {
+            // As for an advisory lock.
+            running.txn.take_locks(false);
         }
         running.save();
         running
@@ -117,18 +127,39 @@ impl Running {
         if is_shared {
             statement.run(&mut View::spilling(store, &mut self.txn), 2)?;
         } else {
-            statement.run(&mut View::new(&store.read(), &mut self.txn), 2)?;
+            let store = store.read();
+            let head = Head::of(&store);
+            statement.run(&mut View::new(&store, &mut self.txn).with_head(&head), 2)?;
         }
         if self.model.takes_locks {
             if is_shared {
                 self.txn.take_locks(false).drop_escalated();
             }
             if round.scene.one_in(6) {
+                self.check_chosen(round, &before)?;
                 self.txn.take_locks(false).begin_again();
                 self.restore(round, before);
             }
         }
         Ok(())
+    }
+
+    /// A statement that runs again keeps to the rows that it has written, unless one of them is gone.
+    fn check_chosen(&self, round: &Round<'_>, before: &Saved) -> Checked {
+        let history = &round.history;
+        if self.model.snapshot < history.watermark {
+            return Ok(());
+        }
+        let rows = keys::set_of(
+            self.model.writes[before.writes..].iter().map(|write| write.0).filter(|&key| keys::is_row(key)),
+        );
+        let all_exist = keys::members(rows & history.changed_since(self.model.snapshot))
+            .all(|key| history.latest().values[key].is_some());
+        let chosen = self.txn.rows_since(before.savepoint, &round.store.read())?.map(|rows| named(rows.iter()));
+        if chosen.is_none() && self.txn.spill_id().is_some() {
+            return Ok(());
+        }
+        round.compare("the chosen rows", &chosen, &all_exist.then_some(rows))
     }
 
     fn advance(&mut self, round: &Round<'_>) -> Checked {

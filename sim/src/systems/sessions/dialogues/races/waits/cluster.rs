@@ -7,11 +7,12 @@ use std::sync::Arc;
 use engine::disk::MemDisk;
 use engine::mvcc::Version;
 use engine::node::protocol::{ClientId, Message, Reply};
-use engine::node::{self, Config, Decided, GatewayOptions, Input, Job, Node, Outcome, Ready};
+use engine::node::{self, Config, Decided, GatewayOptions, Input, Job, Node, Outcome, Ready, Retention};
 use engine::raft::{self, NodeId, Term};
 use engine::sql::Output;
 use engine::storage::Memory;
 
+use crate::hardware::draw::chance;
 use crate::systems::sessions::scene::Scene;
 
 const HEALTHY: &str = "a node in memory does not fail";
@@ -52,27 +53,32 @@ pub struct Cluster {
     pub ticks: u64,
     under_way: VecDeque<Parcel>,
     held: Vec<Parcel>,
-    last_commit: Version,
+    /// The last entry that any node has applied.
+    applied: Version,
     ready: Ready,
 }
 
 impl Cluster {
     pub fn new(scene: &mut Scene, size: NodeId, gateway: &GatewayOptions) -> Self {
+        let retention = chance(&mut scene.cuts, 300_000).then_some(2);
         let open = |id| {
             let peers: BTreeSet<NodeId> = (1..=size).filter(|&peer| peer != id).collect();
             let raft = raft::Options { heartbeat_ticks: 5, ..raft::Options::default() };
             let config =
-                Config { id, peers, raft, gateway: gateway.clone(), flush_every: 1_000, retention: None, buggify: 0 };
+                Config { id, peers, raft, gateway: gateway.clone(), flush_every: 1_000, retention, buggify: 0 };
             let disk = MemDisk::new();
             node::format(&disk).expect(HEALTHY);
             let mut node = Node::open(config, disk, scene.below(1 << 30) as u64, |_| Ok(Memory::new())).expect(HEALTHY);
+            if retention.is_some() {
+                node.follow_readers(Retention::default());
+            }
             if scene.one_in(2) {
                 node.economize_reads();
             }
             node
         };
-        let (hold, events, ticks, under_way, held, last_commit, ready) = Default::default();
-        Self { nodes: (1..=size).map(open).collect(), hold, events, ticks, under_way, held, last_commit, ready }
+        let (hold, events, ticks, under_way, held, applied, ready) = Default::default();
+        Self { nodes: (1..=size).map(open).collect(), hold, events, ticks, under_way, held, applied, ready }
     }
 
     pub fn node(&self, id: NodeId) -> &Node<MemDisk, Memory> {
@@ -117,17 +123,20 @@ impl Cluster {
         let node = &mut self.nodes[usize::from(id) - 1];
         let mut has_more = true;
         while has_more {
+            // A sole node commits at the end of its turn, after the replies that have let the commit through.
+            let early = if node.machine().applied() <= self.applied { node.pending_replies().len() } else { 0 };
             has_more = node.ready(&mut self.ready).expect(HEALTHY);
-            for (_, decided) in &self.ready.applied {
+            self.events.extend(self.ready.replies.drain(..early).map(Event::Reply));
+            for (index, decided) in &self.ready.applied {
                 if let Some(Decided { client, transaction, fate: Ok(position) }) = *decided
-                    && position > self.last_commit
+                    && position > self.applied
                     && let Some(Outcome::Committed { snapshot, output, .. }) =
                         node.machine().outcome(client, transaction).expect(HEALTHY)
                 {
-                    self.last_commit = position;
                     let term = node.raft().term_at(position).expect("the log is never compacted");
                     self.events.push_back(Event::Commit { client, snapshot, position, term, output });
                 }
+                self.applied = self.applied.max(*index);
             }
             self.events.extend(self.ready.replies.drain(..).map(Event::Reply));
             self.under_way.extend(self.ready.messages.drain(..).map(Parcel::Message));

@@ -17,6 +17,10 @@ impl Round<'_> {
         let has_cause = match error.state {
             _ if pending.committed.is_some() => false,
             state if Some(state) == session.timeout && self.cluster.ticks >= session.active + TIMEOUT_TICKS => true,
+            // The watermark waits for all readers, unless their gateway is silent.
+            SqlState::SNAPSHOT_TOO_OLD => {
+                session.is_exposed && self.cluster.node(session.node).machine().store().watermark() > 0
+            }
             SqlState::QUERY_CANCELED => pending.is_cancelled,
             SqlState::LOCK_NOT_AVAILABLE => self.may_be_refused(session, pending),
             SqlState::DEADLOCK_DETECTED => !pending.is_alone && self.may_be_youngest(session),

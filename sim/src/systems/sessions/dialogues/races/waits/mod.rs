@@ -60,6 +60,7 @@ enum Network {
 
 #[derive(Debug, Default)]
 struct Committed {
+    client: ClientId,
     position: Version,
     term: Term,
     state: State,

@@ -279,7 +279,7 @@ impl Round<'_> {
                 }
             }
         }
-        self.history.push(Committed { position, term, state, locks });
+        self.history.push(Committed { client: session.client, position, term, state, locks });
         pending.committed = Some(position);
         session.pending = Some(pending);
         Ok(())
@@ -289,8 +289,9 @@ impl Round<'_> {
     fn check_protection(&self, session: &Session, open: &Open, term: Term) -> Result<(), Wrong> {
         let precedes_reclaim = |other: &&Committed| {
             session.held().any(|held| {
-                let has_intruded =
-                    other.position > held.since && other.locks.iter().any(|lock| lock.conflicts_with(held.lock));
+                let has_intruded = other.client != session.client
+                    && other.position > held.since
+                    && other.locks.iter().any(|lock| lock.conflicts_with(held.lock));
                 has_intruded || held.term.max(other.term) < term
             })
         };
