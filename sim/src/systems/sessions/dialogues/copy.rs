@@ -8,8 +8,7 @@ use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::Scene;
 
 /// Each means something special in some format.
-const TEXTS: [&str; 15] =
-    ["", "a", "a,b", "a|b", "a\tb", "a\nb", "a\rb", "\"", "it's", "a\\b", "\\N", "\\.", "nil", "ä", "\x08\x0b\x0c"];
+const TEXTS: [&str; 19] = ["a\\", "\"\n\"", "\\\"\n", "\n\\.\n", "", "a", "a,b", "a|b", "a\tb", "a\nb", "a\rb", "\"", "it's", "a\\b", "\\N", "\\.", "nil", "ä", "\x08\x0b\x0c"];
 
 type Row = (i32, Option<&'static str>);
 
@@ -43,11 +42,18 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     client.set_up(&format!(
         "CREATE TABLE {table} (n int PRIMARY KEY, t text, g int GENERATED ALWAYS AS (n * 2) STORED)"
     ))?;
-    let mut stored: Vec<Row> = Vec::new();
-    for _ in 0..steps.div_ceil(4) {
+    // A statement trigger must fire once, in however many batches the rows arrive.
+let has_trigger = scene.one_in(3);
+if has_trigger { client.set_up(&format!(
+            "CREATE FUNCTION {table}_warn() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE WARNING ''fired''; RETURN NULL; END';
+             CREATE TRIGGER warn AFTER INSERT ON {table} EXECUTE FUNCTION {table}_warn()"
+))?; }
+let mut stored: Vec<Row> = Vec::new();
+    for _ in 0..steps {
+if stored.len() > 12 { client.set_up(&format!("DELETE FROM {table}"))?; stored.clear(); }
         let numbers = (stored.len() as i32 + 1..).take(scene.below(8));
         let rows: Vec<Row> = numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
-        if copy_in(scene, &mut client, &table, &rows)? {
+        if copy_in(scene, &mut client, &table, &rows, has_trigger)? {
             stored.extend(rows);
         }
         copy_out(scene, &mut client, &table, &stored)?;
@@ -56,7 +62,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 }
 
 /// Returns whether the rows are stored.
-fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row]) -> Result<bool, Wrong> {
+fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row], has_trigger: bool) -> Result<bool, Wrong> {
     let mut format = Format::draw(scene);
     // In the text format, nothing tells a text from the one for NULL.
     while format.kind == Kind::Text && rows.iter().any(|row| row.1 == Some("nil")) && format.null == "nil" {
@@ -65,7 +71,7 @@ fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row]) ->
     if format.has_header {
         format.options.push(scene.choose(&["HEADER", "HEADER MATCH"]).into());
     }
-    let line_end = scene.choose(&["\n", "\r\n"]);
+    let line_end = scene.choose(&["\n", "\r\n", "\r"]);
     let mut data = format.write(rows, line_end, &mut || scene.one_in(4));
     let (mut end, mut answer, mut line) = (Frontend::CopyDone, Said::tag(format!("COPY {}", rows.len())), None);
     match (scene.below(8), format.kind) {
@@ -81,21 +87,24 @@ fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row]) ->
             data.extend((bad + line_end).bytes());
             answer = Said::error(state);
             // PostgreSQL also counts the line breaks within quotes.
-            let has_breaks = format.kind == Kind::Csv && rows.iter().any(|row| matches!(row.1, Some("a\nb" | "a\rb")));
+            let has_breaks = format.kind == Kind::Csv && rows.iter().any(|row| row.1.is_some_and(|text| text.contains(['\n', '\r'])));
             line = Some(usize::from(format.has_header) + rows.len() + 1).filter(|_| !has_breaks);
         }
         (3, Kind::Text | Kind::Csv) => data.extend(format!("\\.{line_end}").bytes()),
-        _ => {}
+        (4, Kind::Text | Kind::Csv) => data.truncate(data.len().saturating_sub(line_end.len())),
+(5, _) if !rows.is_empty() => { data = format.write(&[rows, &rows[..1]].concat(), line_end, &mut || false); answer = Said::error("23505"); }
+_ => {}
     }
     let columns = scene.choose(&["", " (n, t)"]);
     let mut messages = vec![query(&format!("COPY {table}{columns} FROM STDIN ({})", format.options.join(", ")))];
-    while !data.is_empty() {
-        let length = 1 + scene.below(data.len());
+    let longest_piece = scene.choose(&[1, 5, usize::MAX]);
+while !data.is_empty() { let length = 1 + scene.below(data.len().min(longest_piece));
         messages.push(Frontend::CopyData(data.drain(..length).collect()));
     }
     messages.push(end);
     let is_stored = matches!(answer, Said::Tag(_));
-    client.expect(&messages, &[Said::CopyIn, answer, Said::Ready(Status::Idle)])?;
+    let warning = (is_stored && has_trigger).then(|| Said::Warning("01000".into()));
+client.expect(&messages, &[&[Said::CopyIn], warning.as_slice(), &[answer, Said::Ready(Status::Idle)]].concat())?;
     if let Some(line) = line {
         let place = format!("COPY {table}, line {line}");
         client.check_field(b'W', |context| context == place || context.starts_with(&format!("{place},")), &place)?;

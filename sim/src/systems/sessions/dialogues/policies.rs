@@ -87,6 +87,7 @@ struct Model {
 /// The answer to a statement, or its SQLSTATE.
 type Outcome = Result<Vec<Said>, &'static str>;
 
+const ALL_KEYS: &str = "SELECT id FROM rows@ ORDER BY 1";
 const DENIED: &str = "42501";
 const DUPLICATE: &str = "23505";
 
@@ -160,9 +161,12 @@ impl Model {
         self.switches[switch as usize]
     }
 
-    fn passes(&self, command: Command, row: Row, condition: fn(&Policy) -> Option<Condition>) -> bool {
-        let is_free_owner = self.is(Switch::Owned) && self.is(Switch::Member) && !self.is(Switch::Forced);
-        if !self.is(Switch::Enabled) || self.is(Switch::Bypass) || is_free_owner {
+    fn is_exempt(&self) -> bool {
+let is_free_owner = self.is(Switch::Owned) && self.is(Switch::Member) && !self.is(Switch::Forced);
+!self.is(Switch::Enabled) || self.is(Switch::Bypass) || is_free_owner
+}
+
+fn passes(&self, command: Command, row: Row, condition: fn(&Policy) -> Option<Condition>) -> bool { if self.is_exempt() {
             return true;
         }
         let (mut permitted, mut restricted) = (false, false);
@@ -358,7 +362,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         superuser.set_up(&own(&model.change(scene)))?;
     }
     let mut client = scene.connect(&[("user", &own("user@"))])?;
-    let prepare = parse("keys", &own("SELECT id FROM rows@ ORDER BY 1"), &[]);
+    let prepare = parse("keys", &own(ALL_KEYS), &[]);
     client.expect(&[prepare, Frontend::Sync], &[Said::Ready(Status::Idle)])?;
     for _ in 0..steps {
         superuser.set_up(&own(&model.change(scene)))?;
@@ -370,6 +374,16 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             client.run(scene.style(), &own(&sql), &answer, Status::Idle)?;
         }
         check_rows(&mut superuser, scene, &model)?;
+// The same text must get another plan for another user, and with another setting.
+match scene.below(6) {
+0 => { let all: Vec<Row> = model.rows.values().copied().collect(); superuser.run(scene.style(), &own(ALL_KEYS), &keys(&all), Status::Idle)?; }
+1 => {
+let answer = if model.is_exempt() { keys(&model.found(&[])) } else { vec![Said::error(DENIED)] };
+client.set_up("SET row_security = off")?;
+client.run(scene.style(), &own(ALL_KEYS), &answer, Status::Idle)?;
+client.set_up("RESET ALL")?;
+}
+_ => {} }
     }
     client.hang_up().and(superuser.hang_up())
 }
