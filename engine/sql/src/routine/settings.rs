@@ -25,8 +25,9 @@ impl Frame<'_> {
     #[inline(never)]
     pub fn adopt_settings(&mut self) -> Result<()> {
         let pending = pending(self.environment().variables);
-        for setting in &pending {
-            if !self.changes.pending.contains(setting) {
+        // A change that is repeated moves to the end. It is new then, because others may have overridden it.
+let mut seen = std::mem::take(&mut self.changes.pending).into_iter();
+for setting in &pending { if !seen.any(|old| old == *setting) {
                 self.settings().apply(setting)?;
             }
         }
