@@ -211,9 +211,9 @@ impl Conversation<'_> {
         if let Command::Statement(statement @ Statement { kind: Kind::Query, writes: false, .. }) = &command {
             self.watch_begin(|| Arc::clone(&text), &command)?;
             // As for Execute, the portal outlives the implicit transaction that a read of the past ends.
-let portal = self.take_portal(name)?;
-let started = self.execute_prepared(statement, &known, &params, self.wire.last_execute_follows()).await;
-self.portals.insert(name.into(), portal);
+            let portal = self.take_portal(name)?;
+            let started = self.execute_prepared(statement, &known, &params, self.wire.last_execute_follows()).await;
+            self.portals.insert(name.into(), portal);
             let results = started.map_err(|failure| failure.within(&text, &text))?;
             let columns = results.columns().map(Cow::into_owned);
             self.portal(name)?.results = Some(results);

@@ -83,8 +83,8 @@ impl Conversation<'_> {
                 self.portals.clear();
                 self.statements.clear();
                 self.session.reset().await?;
-// Its commit must not count for the portals of the next transaction in the batch.
-self.end_portals();
+                // Its commit must not count for the portals of the next transaction in the batch.
+                self.end_portals();
                 "DISCARD ALL"
             }
         };

@@ -26,8 +26,9 @@ impl Frame<'_> {
     pub fn adopt_settings(&mut self) -> Result<()> {
         let pending = pending(self.environment().variables);
         // A change that is repeated moves to the end. It is new then, because others may have overridden it.
-let mut seen = std::mem::take(&mut self.changes.pending).into_iter();
-for setting in &pending { if !seen.any(|old| old == *setting) {
+        let mut seen = std::mem::take(&mut self.changes.pending).into_iter();
+        for setting in &pending {
+            if !seen.any(|old| old == *setting) {
                 self.settings().apply(setting)?;
             }
         }

@@ -297,6 +297,11 @@ impl Client {
             }
             match (Said::of(message), answer.last_mut()) {
                 (Some(Said::Data(more)), Some(Said::Data(data))) => data.extend(more),
+                // A warning comes before the rows of its statement, or behind them if they are streamed.
+                (Some(warning @ Said::Warning(_)), _) => {
+                    let rows = answer.iter().rev().take_while(|said| matches!(said, Said::Row(_))).count();
+                    answer.insert(answer.len() - rows, warning);
+                }
                 (said, _) => answer.extend(said),
             }
         }

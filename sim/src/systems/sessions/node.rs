@@ -61,6 +61,7 @@ impl SingleNode {
     /// Runs a call to its end. The rows that come before the response go to `parts`.
     pub fn answer(&mut self, call: Call, parts: &mut VecDeque<Output>) -> Response {
         let mut parts = call.takes_parts.then_some(parts);
+        let body = call.request.body.clone();
         call.submit(&mut self.node).expect(SOUND);
         for _ in 0..PATIENCE_TICKS {
             if let Some(response) = self.run_turns(parts.as_deref_mut()) {
@@ -68,7 +69,7 @@ impl SingleNode {
             }
             self.node.step(Input::Tick).expect(SOUND);
         }
-        panic!("a statement waits, although no other session may hold its locks");
+        panic!("{body:?} waits, although no other session may hold its locks");
     }
 
     pub fn leave(&mut self, request: Request) {

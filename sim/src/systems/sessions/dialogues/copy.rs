@@ -8,7 +8,27 @@ use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::Scene;
 
 /// Each means something special in some format.
-const TEXTS: [&str; 19] = ["a\\", "\"\n\"", "\\\"\n", "\n\\.\n", "", "a", "a,b", "a|b", "a\tb", "a\nb", "a\rb", "\"", "it's", "a\\b", "\\N", "\\.", "nil", "ä", "\x08\x0b\x0c"];
+const TEXTS: [&str; 19] = [
+    "a\\",
+    "\"\n\"",
+    "\\\"\n",
+    "\n\\.\n",
+    "",
+    "a",
+    "a,b",
+    "a|b",
+    "a\tb",
+    "a\nb",
+    "a\rb",
+    "\"",
+    "it's",
+    "a\\b",
+    "\\N",
+    "\\.",
+    "nil",
+    "ä",
+    "\x08\x0b\x0c",
+];
 
 type Row = (i32, Option<&'static str>);
 
@@ -43,14 +63,19 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         "CREATE TABLE {table} (n int PRIMARY KEY, t text, g int GENERATED ALWAYS AS (n * 2) STORED)"
     ))?;
     // A statement trigger must fire once, in however many batches the rows arrive.
-let has_trigger = scene.one_in(3);
-if has_trigger { client.set_up(&format!(
+    let has_trigger = scene.one_in(3);
+    if has_trigger {
+        client.set_up(&format!(
             "CREATE FUNCTION {table}_warn() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE WARNING ''fired''; RETURN NULL; END';
              CREATE TRIGGER warn AFTER INSERT ON {table} EXECUTE FUNCTION {table}_warn()"
-))?; }
-let mut stored: Vec<Row> = Vec::new();
+))?;
+    }
+    let mut stored: Vec<Row> = Vec::new();
     for _ in 0..steps {
-if stored.len() > 12 { client.set_up(&format!("DELETE FROM {table}"))?; stored.clear(); }
+        if stored.len() > 12 {
+            client.set_up(&format!("DELETE FROM {table}"))?;
+            stored.clear();
+        }
         let numbers = (stored.len() as i32 + 1..).take(scene.below(8));
         let rows: Vec<Row> = numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
         if copy_in(scene, &mut client, &table, &rows, has_trigger)? {
@@ -62,7 +87,13 @@ if stored.len() > 12 { client.set_up(&format!("DELETE FROM {table}"))?; stored.c
 }
 
 /// Returns whether the rows are stored.
-fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row], has_trigger: bool) -> Result<bool, Wrong> {
+fn copy_in(
+    scene: &mut Scene,
+    client: &mut Client,
+    table: &str,
+    rows: &[Row],
+    has_trigger: bool,
+) -> Result<bool, Wrong> {
     let mut format = Format::draw(scene);
     // In the text format, nothing tells a text from the one for NULL.
     while format.kind == Kind::Text && rows.iter().any(|row| row.1 == Some("nil")) && format.null == "nil" {
@@ -87,24 +118,29 @@ fn copy_in(scene: &mut Scene, client: &mut Client, table: &str, rows: &[Row], ha
             data.extend((bad + line_end).bytes());
             answer = Said::error(state);
             // PostgreSQL also counts the line breaks within quotes.
-            let has_breaks = format.kind == Kind::Csv && rows.iter().any(|row| row.1.is_some_and(|text| text.contains(['\n', '\r'])));
+            let has_breaks = format.kind == Kind::Csv
+                && rows.iter().any(|row| row.1.is_some_and(|text| text.contains(['\n', '\r'])));
             line = Some(usize::from(format.has_header) + rows.len() + 1).filter(|_| !has_breaks);
         }
         (3, Kind::Text | Kind::Csv) => data.extend(format!("\\.{line_end}").bytes()),
         (4, Kind::Text | Kind::Csv) => data.truncate(data.len().saturating_sub(line_end.len())),
-(5, _) if !rows.is_empty() => { data = format.write(&[rows, &rows[..1]].concat(), line_end, &mut || false); answer = Said::error("23505"); }
-_ => {}
+        (5, _) if !rows.is_empty() => {
+            data = format.write(&[rows, &rows[..1]].concat(), line_end, &mut || false);
+            answer = Said::error("23505");
+        }
+        _ => {}
     }
     let columns = scene.choose(&["", " (n, t)"]);
     let mut messages = vec![query(&format!("COPY {table}{columns} FROM STDIN ({})", format.options.join(", ")))];
     let longest_piece = scene.choose(&[1, 5, usize::MAX]);
-while !data.is_empty() { let length = 1 + scene.below(data.len().min(longest_piece));
+    while !data.is_empty() {
+        let length = 1 + scene.below(data.len().min(longest_piece));
         messages.push(Frontend::CopyData(data.drain(..length).collect()));
     }
     messages.push(end);
     let is_stored = matches!(answer, Said::Tag(_));
     let warning = (is_stored && has_trigger).then(|| Said::Warning("01000".into()));
-client.expect(&messages, &[&[Said::CopyIn], warning.as_slice(), &[answer, Said::Ready(Status::Idle)]].concat())?;
+    client.expect(&messages, &[&[Said::CopyIn], warning.as_slice(), &[answer, Said::Ready(Status::Idle)]].concat())?;
     if let Some(line) = line {
         let place = format!("COPY {table}, line {line}");
         client.check_field(b'W', |context| context == place || context.starts_with(&format!("{place},")), &place)?;

@@ -162,11 +162,12 @@ impl Model {
     }
 
     fn is_exempt(&self) -> bool {
-let is_free_owner = self.is(Switch::Owned) && self.is(Switch::Member) && !self.is(Switch::Forced);
-!self.is(Switch::Enabled) || self.is(Switch::Bypass) || is_free_owner
-}
+        let is_free_owner = self.is(Switch::Owned) && self.is(Switch::Member) && !self.is(Switch::Forced);
+        !self.is(Switch::Enabled) || self.is(Switch::Bypass) || is_free_owner
+    }
 
-fn passes(&self, command: Command, row: Row, condition: fn(&Policy) -> Option<Condition>) -> bool { if self.is_exempt() {
+    fn passes(&self, command: Command, row: Row, condition: fn(&Policy) -> Option<Condition>) -> bool {
+        if self.is_exempt() {
             return true;
         }
         let (mut permitted, mut restricted) = (false, false);
@@ -374,16 +375,20 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             client.run(scene.style(), &own(&sql), &answer, Status::Idle)?;
         }
         check_rows(&mut superuser, scene, &model)?;
-// The same text must get another plan for another user, and with another setting.
-match scene.below(6) {
-0 => { let all: Vec<Row> = model.rows.values().copied().collect(); superuser.run(scene.style(), &own(ALL_KEYS), &keys(&all), Status::Idle)?; }
-1 => {
-let answer = if model.is_exempt() { keys(&model.found(&[])) } else { vec![Said::error(DENIED)] };
-client.set_up("SET row_security = off")?;
-client.run(scene.style(), &own(ALL_KEYS), &answer, Status::Idle)?;
-client.set_up("RESET ALL")?;
-}
-_ => {} }
+        // The same text must get another plan for another user, and with another setting.
+        match scene.below(6) {
+            0 => {
+                let all: Vec<Row> = model.rows.values().copied().collect();
+                superuser.run(scene.style(), &own(ALL_KEYS), &keys(&all), Status::Idle)?;
+            }
+            1 => {
+                let answer = if model.is_exempt() { keys(&model.found(&[])) } else { vec![Said::error(DENIED)] };
+                client.set_up("SET row_security = off")?;
+                client.run(scene.style(), &own(ALL_KEYS), &answer, Status::Idle)?;
+                client.set_up("RESET ALL")?;
+            }
+            _ => {}
+        }
     }
     client.hang_up().and(superuser.hang_up())
 }

@@ -52,14 +52,18 @@ enum Format {
 }
 
 /// A value whose bytes are known in each [`Format`].
-struct Sample { name: &'static str, oid: u32, forms: [Option<Bytes>; 2] }
+struct Sample {
+    name: &'static str,
+    oid: u32,
+    forms: [Option<Bytes>; 2],
+}
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     scene.start_node();
-let encoding = scene.choose(&["UTF8", "SQL_ASCII", "LATIN1", "WIN1252"]);
+    let encoding = scene.choose(&["UTF8", "SQL_ASCII", "LATIN1", "WIN1252"]);
     let mut client = scene.connect(&[("client_encoding", encoding)])?;
     let mut samples = Vec::new();
-for _ in 0..steps {
+    for _ in 0..steps {
         let (name, oid, values) = scene.choose(&TYPES);
         let text = Bytes::from(encoded(scene.choose(values), encoding));
         let text = Some(text).filter(|_| !scene.one_in(12));
@@ -80,50 +84,52 @@ for _ in 0..steps {
         client.check(described == [(oid, true)], || format!("a binary column of type {oid}, not {described:?}"))?;
         let answer = echo(&mut client, binary.clone(), Format::Binary, Format::Text);
         client.compare(&answer, &one_row(text.clone()))?;
-samples.push(Sample { name, oid, forms: [text, binary.clone()] });
-echo_row(scene, &mut client, &samples[samples.len().saturating_sub(3)..])?;
+        samples.push(Sample { name, oid, forms: [text, binary.clone()] });
+        echo_row(scene, &mut client, &samples[samples.len().saturating_sub(3)..])?;
         if let Some(binary) = binary.filter(|_| FIXED.contains(&oid) && scene.one_in(3)) {
             let answer = echo(&mut client, Some([&binary[..], &[0]].concat().into()), Format::Binary, Format::Text);
             client.compare(&answer, &[Said::error("22P03"), Said::Ready(Status::Idle)])?;
         }
     }
     check_local_time(scene, &mut client)?;
-client.hang_up()
+    client.hang_up()
 }
 
 /// One statement runs several times. Each value has its own formats, and may be NULL.
 fn echo_row(scene: &mut Scene, client: &mut Client, samples: &[Sample]) -> Result<(), Wrong> {
-let columns: Vec<String> = (1..).zip(samples).map(|(number, sample)| format!("${number}::{}", sample.name)).collect();
-let oids: Vec<u32> = samples.iter().map(|sample| scene.choose(&[sample.oid, 0])).collect();
-let mut messages = vec![parse("", &format!("SELECT {}", columns.join(", ")), &oids)];
-let mut expected = Vec::new();
-for _ in 0..3 {
-if scene.one_in(3) {
-messages.push(Frontend::Describe(Target::Statement(String::new())));
-expected.push(Said::Parameters(samples.iter().map(|sample| sample.oid).collect()));
-}
-let (mut bound, mut row) = (bind("", ""), Vec::new());
-for sample in samples {
-let (from, to) = (scene.below(2), scene.below(2));
-let forms = if scene.one_in(4) { &[None, None] } else { &sample.forms };
-bound.params.push(forms[from].clone());
-bound.param_formats.push(from as i16);
-bound.result_formats.push(to as i16);
-row.push(forms[to].clone());
-}
-messages.extend([Frontend::Bind(bound), execute("", 0)]);
-expected.extend([Said::Row(row), Said::tag("SELECT 1")]);
-}
-messages.push(Frontend::Sync);
-expected.push(Said::Ready(Status::Idle));
-client.expect(&messages, &expected)
+    let columns: Vec<String> =
+        (1..).zip(samples).map(|(number, sample)| format!("${number}::{}", sample.name)).collect();
+    let oids: Vec<u32> = samples.iter().map(|sample| scene.choose(&[sample.oid, 0])).collect();
+    let mut messages = vec![parse("", &format!("SELECT {}", columns.join(", ")), &oids)];
+    let mut expected = Vec::new();
+    for _ in 0..3 {
+        if scene.one_in(3) {
+            messages.push(Frontend::Describe(Target::Statement(String::new())));
+            expected.push(Said::Parameters(samples.iter().map(|sample| sample.oid).collect()));
+        }
+        let (mut bound, mut row) = (bind("", ""), Vec::new());
+        for sample in samples {
+            let (from, to) = (scene.below(2), scene.below(2));
+            let forms = if scene.one_in(4) { &[None, None] } else { &sample.forms };
+            bound.params.push(forms[from].clone());
+            bound.param_formats.push(from as i16);
+            bound.result_formats.push(to as i16);
+            row.push(forms[to].clone());
+        }
+        messages.extend([Frontend::Bind(bound), execute("", 0)]);
+        expected.extend([Said::Row(row), Said::tag("SELECT 1")]);
+    }
+    messages.push(Frontend::Sync);
+    expected.push(Said::Ready(Status::Idle));
+    client.expect(&messages, &expected)
 }
 
 /// A parameter without a time zone is in that of the session.
 fn check_local_time(scene: &mut Scene, client: &mut Client) -> Result<(), Wrong> {
-client.set_up("SET TimeZone TO 'Asia/Tokyo'")?;
-let (name, oid, text) = scene.choose(&[("timestamptz", 1184, "2020-01-01 00:00:00"), ("timetz", 1266, "12:00:00")]);
-let bound = Bind { params: vec![Some(text.into())], ..bind("", "") };
-let messages = [parse("", &format!("SELECT $1::{name}"), &[oid]), Frontend::Bind(bound), execute("", 0), Frontend::Sync];
-client.expect(&messages, &[Said::row([format!("{text}+09")]), Said::tag("SELECT 1"), Said::Ready(Status::Idle)])
+    client.set_up("SET TimeZone TO 'Asia/Tokyo'")?;
+    let (name, oid, text) = scene.choose(&[("timestamptz", 1184, "2020-01-01 00:00:00"), ("timetz", 1266, "12:00:00")]);
+    let bound = Bind { params: vec![Some(text.into())], ..bind("", "") };
+    let messages =
+        [parse("", &format!("SELECT $1::{name}"), &[oid]), Frontend::Bind(bound), execute("", 0), Frontend::Sync];
+    client.expect(&messages, &[Said::row([format!("{text}+09")]), Said::tag("SELECT 1"), Said::Ready(Status::Idle)])
 }

@@ -16,9 +16,12 @@ pub struct Constraint {
 
 #[derive(Clone, Copy)]
 pub enum Deferred {
-    Violate,
+    /// With the missing key. The check locks it, so each session has its own.
+    Violate(usize),
     Repair,
-    SetMode { is_immediate: bool },
+    SetMode {
+        is_immediate: bool,
+    },
 }
 
 impl Constraint {
@@ -28,17 +31,19 @@ impl Constraint {
 }
 
 impl Deferred {
-    pub fn draw(scene: &mut Scene) -> Self {
+    pub fn draw(scene: &mut Scene, slot: usize) -> Self {
         let is_immediate = scene.one_in(2);
-        scene.choose(&[Self::Violate, Self::Violate, Self::Repair, Self::SetMode { is_immediate }])
+        scene.choose(&[Self::Violate(2 + slot), Self::Violate(2 + slot), Self::Repair, Self::SetMode { is_immediate }])
     }
 
-    pub fn sql(self) -> &'static str {
+    pub fn sql(self) -> String {
         match self {
-            Self::Violate => "INSERT INTO public.orphans SELECT 2 WHERE NOT EXISTS (SELECT FROM public.orphans)",
-            Self::Repair => "DELETE FROM public.orphans",
-            Self::SetMode { is_immediate: true } => "SET CONSTRAINTS ALL IMMEDIATE",
-            Self::SetMode { is_immediate: false } => "SET CONSTRAINTS ALL DEFERRED",
+            Self::Violate(key) => {
+                format!("INSERT INTO public.orphans SELECT {key} WHERE NOT EXISTS (SELECT FROM public.orphans)")
+            }
+            Self::Repair => "DELETE FROM public.orphans".into(),
+            Self::SetMode { is_immediate: true } => "SET CONSTRAINTS ALL IMMEDIATE".into(),
+            Self::SetMode { is_immediate: false } => "SET CONSTRAINTS ALL DEFERRED".into(),
         }
     }
 }
@@ -50,7 +55,7 @@ impl Model {
         }
         let constraint = &mut self.session.state.constraint;
         let tag = match deferred {
-            Deferred::Violate => {
+            Deferred::Violate(_) => {
                 if std::mem::replace(&mut constraint.has_orphan, true) {
                     "INSERT 0 0"
                 } else {

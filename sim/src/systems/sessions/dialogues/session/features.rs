@@ -181,7 +181,7 @@ impl Mix {
             Feature::Sequences if scene.one_in(2) => Statement::NextValue,
             Feature::Sequences => Statement::CurrentValue,
             Feature::Routines => Statement::Routine(Routine::draw(scene, self, session)),
-            Feature::Constraints => Statement::Deferred(Deferred::draw(scene)),
+            Feature::Constraints => Statement::Deferred(Deferred::draw(scene, session.slot)),
             Feature::Past if scene.one_in(5) => Statement::Control(Control::BeginInPast(model.past_position)),
             Feature::Past => {
                 Statement::Query(Query::draw_with(Verb::SelectPast(model.past_position), scene, self, session))

@@ -40,7 +40,7 @@ impl Statement {
             Self::Change(change) => change.sql(),
             Self::Signal(signal) => signal.sql(),
             Self::Advisory(advisory) => advisory.sql(),
-            Self::Deferred(deferred) => deferred.sql().into(),
+            Self::Deferred(deferred) => deferred.sql(),
             Self::Routine(routine) => routine.sql(),
             Self::NextValue => "SELECT nextval('public.numbers')".into(),
             Self::CurrentValue => "SELECT currval('public.numbers')".into(),
