@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::run::{Remarks, Run};
 use crate::scenario::Scenario;
 use crate::site::Hashes;
+use crate::timeline::What;
 use crate::{draw, shrink};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,12 +67,15 @@ impl System for Programs {
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<Remarks> {
-        let run = if purpose == Purpose::Shrinking { Run::once(scenario, None) } else { Run::confirmed(scenario) };
+        let run = if matches!(purpose, Purpose::Shrinking | Purpose::Suspects) { Run::once(scenario, None) } else { Run::confirmed(scenario) };
         let mut played = Played::from(run.report);
         if purpose == Purpose::Story {
             let entries = (1..).zip(&run.timeline.entries);
             played.story =
                 entries.map(|(event, it)| Note { at_ns: it.at_us * 1_000, event, text: it.sentence() }).collect();
+        }
+        if purpose == Purpose::Suspects {
+            played.log = run.timeline.entries.into_iter().filter(|it| it.what == What::Log).map(|it| it.text).collect();
         }
         played
     }

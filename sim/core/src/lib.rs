@@ -40,6 +40,7 @@ pub mod pace;
 pub mod program;
 #[doc(hidden)]
 pub mod record;
+mod replayer;
 pub mod report;
 pub mod saved;
 pub mod shrink;

@@ -23,6 +23,10 @@ impl Saved {
         Ok(Self { path: path.into(), bytes: files::read(path)? })
     }
 
+    pub(crate) fn in_memory(json: &str) -> Self {
+        Self { path: "(in memory)".into(), bytes: json.into() }
+    }
+
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -136,6 +136,8 @@ pub enum Purpose {
     Shrinking,
     /// [`Played::story`] is needed too.
     Story,
+    /// [`Played::log`] is needed too.
+    Suspects,
 }
 
 /// The result of [`System::play`].
@@ -147,11 +149,13 @@ pub struct Played<R> {
     pub idle: BTreeSet<&'static str>,
     /// What happened, in order.
     pub story: Vec<Note>,
+    /// The lines that the programs under test have printed. For code without probes, these are its [suspects](crate::suspects).
+    pub log: Vec<String>,
 }
 
 impl<R> From<Report<R>> for Played<R> {
     fn from(report: Report<R>) -> Self {
-        Self { report, idle: BTreeSet::new(), story: Vec::new() }
+        Self { report, idle: BTreeSet::new(), story: Vec::new(), log: Vec::new() }
     }
 }
 

@@ -199,8 +199,8 @@ impl<S: System> Trace<S> {
         self.stored(None).json()
     }
 
-    pub(crate) fn save_with(&self, neighbours: NeighbourCounts, path: &Path) -> Result<(), Error<S>> {
-        Ok(files::write(path, &self.stored(Some(neighbours)).json())?)
+    pub(crate) fn json_with(&self, neighbours: NeighbourCounts) -> Vec<u8> {
+ self.stored(Some(neighbours)).json()
     }
 
     fn stored(&self, neighbours: Option<NeighbourCounts>) -> Stored<&S::Scenario> {

@@ -47,7 +47,8 @@ impl Universe {
         self.0.with_seed(seed)
     }
 
-    pub(crate) fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Self> {
+    /// Returns the report of the small scenario, and the content of its trace.
+    pub(crate) fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<(Report, Vec<u8>)> {
         self.0.shrunk(options)
     }
 
@@ -90,7 +91,7 @@ trait Erased {
 
     fn with_seed(self: Box<Self>, seed: u64) -> Universe;
 
-    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Universe>;
+    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<(Report, Vec<u8>)>;
 
     fn describe(&self) -> Description;
 
@@ -105,10 +106,10 @@ impl<S: System> Erased for Typed<S> {
     }
 
     fn play_for(&self, purpose: Purpose) -> Played<Remarks> {
-        let Played { report, idle, story } = S::play(&self.0, purpose);
+        let Played { report, idle, story, log } = S::play(&self.0, purpose);
         let json = serde_json::to_value(&report.remarks).expect("remarks are valid JSON");
         let lines = report.remarks.lines(&report.counts);
-        Played { report: report.with_remarks(Remarks { json, lines }), idle, story }
+        Played { report: report.with_remarks(Remarks { json, lines }), idle, story, log }
     }
 
     fn seed(&self) -> u64 {
@@ -127,8 +128,10 @@ impl<S: System> Erased for Typed<S> {
         Universe::of::<S>(S::with_seed(self.0, seed))
     }
 
-    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<Universe> {
-        Ok(Universe::of::<S>(shrink::shrink::<S>(&self.0, options)?.scenario))
+    fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<(Report, Vec<u8>)> {
+        let small = shrink::shrink::<S>(&self.0, options)?;
+let trace = small.json();
+Ok((small.report.without_remarks(), trace))
     }
 
     fn describe(&self) -> Description {

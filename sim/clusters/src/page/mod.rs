@@ -4,8 +4,10 @@
 
 use checkers::evidence::frame::{self, Parts};
 use sim_core::report::Undone as _;
+use sim_core::suspects;
 use sim_core::verdict::Verdict;
 
+use crate::system::Programs;
 use crate::run::Run;
 use crate::scenario::Scenario;
 
@@ -13,10 +15,14 @@ use crate::scenario::Scenario;
 pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     let Run { report, timeline } = Run::confirmed(scenario);
     let title = format!("{}, seed {}", scenario.cluster.file, scenario.seed);
+    let mut finding = report.outcome.finding().cloned();
+    if let Some(finding) = &mut finding {
+        finding.evidence.extend(suspects::section::<Programs>(scenario, &report.outcome).lines().map(str::to_owned));
+    }
     let data = serde_json::json!({
         "title": title,
         "signature": report.outcome.signature(),
-        "finding": report.outcome.finding(),
+        "finding": finding,
         "replay": replay,
         "drawn": scenario.rows(),
         "remarks": report.remarks.lines(&report.counts),

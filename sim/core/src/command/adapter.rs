@@ -271,8 +271,8 @@ impl<S: System> Subject for Adapter<S> {
     }
 
     fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)> {
-        let (scenario, mut text) = (self.open(file)?.scenario, String::new());
-        let outcome = showing::tell::<S>(&scenario, (self.show)(&scenario), &mut |part| {
+        let mut text = String::new();
+        let outcome = showing::tell(&self.open(file)?, self.show, &mut |part| {
             text.push_str(part);
             Ok(())
         })?;
@@ -301,7 +301,7 @@ impl<S: System> Subject for Adapter<S> {
             Command::Show { .. } => {
                 let trace = self.open(&files[0])?;
                 showing::announce(&trace);
-                Ok(showing::tell::<S>(&trace.scenario, (self.show)(&trace.scenario), &mut print)?.exit_code())
+                Ok(showing::tell(&trace, self.show, &mut print)?.exit_code())
             }
             Command::Verify(verify) => verify.run(&files[0], &self.open(&files[0])?),
             Command::Report { out, .. } => self.report(&files[0], out),

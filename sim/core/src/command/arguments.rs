@@ -165,7 +165,7 @@ impl Reports {
                 Ok(small) => {
                     path = path.with_extension("min.json");
                     trace = small.trace();
-                    small.save(&path)?;
+                    files::write(&path, &small.json())?;
                     eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
                     if let Verdict::Rule(finding) = &trace.outcome {
                         eprint!("{}", report::evidence(finding));

@@ -50,7 +50,7 @@ fn revision(name: &str) -> Result<String, &'static str> {
     }
 }
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(super) struct WorkerLimits {
     /// Play in worker processes, and fail a universe that ends its process or takes more real time than this [with --state: 300]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "corpus")]

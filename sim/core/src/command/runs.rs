@@ -1,6 +1,7 @@
 //! The commands on a single run: they play a seed, replay a trace, or shrink one.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use commands::files;
@@ -8,10 +9,16 @@ use commands::files;
 use super::{print, print_json};
 use crate::brief::Detail;
 use crate::host::interrupt;
+use super::memory::WorkerLimits;
+use crate::worker::Limits;
+use crate::replayer::Replayer;
 use crate::saved::Saved;
 use crate::trace::Trace;
 use crate::verdict::Verdict;
 use crate::{Purpose, System, Universe, digest, isolation, program, report, shrink};
+
+/// How many runs that hang fit into the time limit of shrinking.
+const HANGS: u32 = 20;
 
 /// Plays a seed, prints its report, and saves it as `trace`.
 pub fn play_seed<S: System>(
@@ -121,9 +128,12 @@ pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Optio
         files::check_writable(&directory.join("writable"))?;
     }
     interrupt::listen()?;
-    let shrunk = shrink::shrink::<S>(&trace.scenario, options)
+    // Each step costs one hang, so the limit of a sweep would leave no time for any.
+    let time = (options.time_limit / HANGS).max(Duration::from_secs(1));
+    let replayer = Replayer::of::<S>(&trace.outcome, Limits { time, ..WorkerLimits::default().or_defaults() })?;
+    let shrunk = shrink::shrink_with::<S>(&trace.scenario, &replayer, options)
         .with_context(|| format!("cannot shrink {}", file.path().display()))?;
-    shrunk.save(out)?;
+    files::write(out, &shrunk.json())?;
     if json {
         print_json(&shrunk)?;
     } else {

@@ -2,7 +2,7 @@
 
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::{System, suspects};
+use crate::{System, report, suspects, worker};
 
 /// Says what a trace has recorded, because to play it again can take long.
 pub(super) fn announce<S: System>(trace: &Trace<S>) {
@@ -13,10 +13,17 @@ pub(super) fn announce<S: System>(trace: &Trace<S>) {
 
 /// Writes the first paragraph of a subject's text, which has the finding. Then it ranks the suspects, and writes them and the rest.
 pub(super) fn tell<S: System>(
-    scenario: &S::Scenario,
-    (text, outcome): (String, Verdict),
+    trace: &Trace<S>,
+    show: fn(&S::Scenario) -> (String, Verdict),
     write: &mut dyn FnMut(&str) -> anyhow::Result<()>,
 ) -> anyhow::Result<Verdict> {
+    let scenario = &trace.scenario;
+    if let Some(finding) = trace.outcome.finding().filter(|_| worker::was_lost(&trace.outcome)) {
+        let advice = "this run has hung or ended its process, so it was not played again: try `shrink` and `verify`";
+        write(&format!("{}{}\n{advice}\n", report::evidence(finding).trim_start(), report::draw::<S>(scenario)))?;
+        return Ok(trace.outcome.clone());
+    }
+    let (text, outcome) = show(scenario);
     let (finding, rest) = text.split_at(text.find("\n\n").map_or(text.len(), |end| end + 1));
     write(finding)?;
     let suspects = suspects::section::<S>(scenario, &outcome);

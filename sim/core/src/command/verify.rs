@@ -16,10 +16,13 @@ use crate::host::{WallClock, stacks};
 use crate::neighbours::{FailureCount, NeighbourCounts, Neighbours};
 use crate::odds::is_failure;
 use crate::report::{Report, row};
+use super::memory::WorkerLimits;
+use crate::worker::Limits;
+use crate::replayer::Replayer;
 use crate::saved::Saved;
 use crate::trace::{self, Trace};
 use crate::verdict::Verdict;
-use crate::{Purpose, System, isolation, program};
+use crate::{Purpose, System, program};
 
 /// With this exit code, `git bisect run` skips a revision. It takes all lower ones but 0 for "bad".
 const CANNOT_TELL: u8 = 125;
@@ -40,6 +43,10 @@ pub(super) struct Verify {
     /// Start no neighbour after this many seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     time_limit: u64,
+    /// Play in worker processes, and fail a run that ends its process or takes more real time than this [for a trace of such a
+    /// failure: 300]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
+    hang_limit: Option<u64>,
     /// Stop at the first failure
     #[arg(long, conflicts_with = "record")]
     fail_fast: bool,
@@ -111,10 +118,12 @@ impl Verify {
         if self.record {
             files::check_writable(&self.path)?;
         }
-        let play = |scenario: &S::Scenario| {
-            let once = || S::play(scenario, Purpose::Verdict).report.without_remarks();
-            if matches!(trace.outcome, Verdict::Determinism(_)) { isolation::twice(once) } else { once() }
+        let limits = WorkerLimits::default().or_defaults();
+        let replayer = match self.hang_limit.map(Duration::from_secs) {
+            Some(time) => Replayer::in_workers::<S>(&trace.outcome, Limits { time, ..limits })?,
+            None => Replayer::of::<S>(&trace.outcome, limits)?,
         };
+        let play = |scenario: &S::Scenario| replayer.play::<S>(scenario, Purpose::Verdict).report.without_remarks();
         let own = play(&trace.scenario);
         let fails = self.counts_as_failure(&own.outcome, &trace.outcome);
         ensure!(fails || !self.record, "the trace does not fail, so --record would erase its failure: leave it out");
@@ -134,7 +143,7 @@ impl Verify {
             Some(failure) => {
                 self.out.iter().try_for_each(|out| failure.save(out))?;
                 if self.record {
-                    failure.save_with(tally.counts, &self.path)?;
+                    files::write(&self.path, &failure.json_with(tally.counts))?;
                 }
                 Conclusion::Fail
             }

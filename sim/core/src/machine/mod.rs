@@ -391,7 +391,7 @@ impl Machine {
             ..Report::new(self.seed, self.subject.name)
         };
         let story = self.story.as_ref().map(RefCell::take).unwrap_or_default();
-        Played { report, idle: idle.into_iter().collect(), story }
+        Played { report, idle: idle.into_iter().collect(), story, log: Vec::new() }
     }
 }
 

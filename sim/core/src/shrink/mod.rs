@@ -18,7 +18,7 @@ mod proposals;
 mod size;
 mod trials;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -27,8 +27,8 @@ use crate::host::interrupt;
 use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
-use crate::verdict::Verdict;
-use crate::{Played, Purpose, System, isolation};
+use crate::replayer::Replayer;
+use crate::{Played, Purpose, System};
 pub use ddmin::ddmin;
 pub(crate) use proposals::proposals;
 use trials::{Growth, Trial, Trials};
@@ -91,56 +91,41 @@ pub enum Error<S: System> {
 
 /// Shrinks a valid scenario that fails.
 pub fn shrink<S: System>(scenario: &S::Scenario, options: &Options) -> Result<Shrunk<S>, Error<S>> {
-    let mut original = trial::<S>(scenario, Plays::Once);
-    if original.report.outcome.is_pass() {
-        original = trial::<S>(scenario, Plays::Twice);
+    match shrink_with::<S>(scenario, &Replayer::Once, options) {
+        Err(Error::Passes) => shrink_with::<S>(scenario, &Replayer::Twice, options),
+        result => result,
     }
+}
+
+pub(crate) fn shrink_with<S: System>(scenario: &S::Scenario, replayer: &Replayer, options: &Options) -> Result<Shrunk<S>, Error<S>> {
+    let original = trial::<S>(scenario, replayer);
     if original.report.outcome.is_pass() {
         return Err(Error::Passes);
     }
-    let plays = Plays::like(&original);
     let mut trials = Trials::new(original, options.clone());
-    let mut shrinker = Shrinker::<S>::new(Mode::Playing(&mut trials), scenario);
+    let mut shrinker = Shrinker::<S>::new(Mode::Playing(&mut trials, replayer), scenario);
     S::shrink(&mut shrinker);
     let Shrinker { best, steps, failure, .. } = shrinker;
     if let Some(error) = failure {
         return Err(error.into());
     }
     let out_of_time = trials.out_of_time();
-    let once = || S::play(&best, Purpose::Verdict).report;
-    let report = if plays == Plays::Twice { isolation::twice(once) } else { once() };
+    let report = replayer.play::<S>(&best, Purpose::Verdict).report;
     // The first of these is the scenario itself.
     let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
-    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], plays));
+    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], replayer));
     let Trials { original, played, cpu_us, .. } = trials;
     let (before, after) = (original.size, S::size(&best, &report));
     Ok(Shrunk { scenario: best, report, gain: Gain { before, after, steadiness, played, steps, cpu_us, out_of_time } })
 }
 
-/// How often each candidate is played. Only a second run shows that a scenario is not deterministic.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Plays {
-    Once,
-    Twice,
-}
-
-impl Plays {
-    fn like(original: &Trial) -> Self {
-        if matches!(original.report.outcome, Verdict::Determinism(_)) { Self::Twice } else { Self::Once }
-    }
-}
-
-fn trial<S: System>(scenario: &S::Scenario, plays: Plays) -> Trial {
-    let once = || S::play(scenario, Purpose::Shrinking);
-    let Played { report, idle, .. } = match plays {
-        Plays::Once => once(),
-        Plays::Twice => isolation::twice(|| once().report).into(),
-    };
+fn trial<S: System>(scenario: &S::Scenario, replayer: &Replayer) -> Trial {
+    let Played { report, idle, .. } = replayer.play::<S>(scenario, Purpose::Shrinking);
     Trial { size: S::size(scenario, &report), report: report.without_remarks(), idle }
 }
 
-fn trial_if_valid<S: System>(scenario: &S::Scenario, plays: Plays) -> Option<Trial> {
-    S::validate(scenario).is_ok().then(|| trial::<S>(scenario, plays))
+fn trial_if_valid<S: System>(scenario: &S::Scenario, replayer: &Replayer) -> Option<Trial> {
+    S::validate(scenario).is_ok().then(|| trial::<S>(scenario, replayer))
 }
 
 /// Returns the scenarios, followed by `count` copies of them in turn, each with another seed.
@@ -162,7 +147,7 @@ pub struct Shrinker<'a, S: System> {
 }
 
 enum Mode<'a, S: System> {
-    Playing(&'a mut Trials),
+    Playing(&'a mut Trials, &'a Replayer),
     /// The candidates become [neighbours](crate::neighbours), and none is adopted.
     Collecting(&'a mut Vec<S::Scenario>),
 }
@@ -190,7 +175,7 @@ impl<'a, S: System> Shrinker<'a, S> {
 
     /// Whether no more candidates are played.
     pub fn out_of_time(&self) -> bool {
-        self.failure.is_some() || matches!(&self.mode, Mode::Playing(trials) if trials.out_of_time())
+        self.failure.is_some() || matches!(&self.mode, Mode::Playing(trials, _) if trials.out_of_time())
     }
 
     /// Sets how many other seeds [`Shrinker::reduce`] tries for each set of candidates. They cost many runs, so they pay
@@ -254,15 +239,15 @@ impl<'a, S: System> Shrinker<'a, S> {
     }
 
     fn first(&mut self, candidates: &[S::Scenario], growth: Growth) -> Option<(usize, Trial)> {
-        let (Mode::Playing(trials), None) = (&mut self.mode, &self.failure) else { return None };
-        let plays = Plays::like(&trials.original);
-        trials.first(candidates.len(), &|index| trial_if_valid::<S>(&candidates[index], plays), growth)
+        let (Mode::Playing(trials, replayer), None) = (&mut self.mode, &self.failure) else { return None };
+        let replayer = *replayer;
+        trials.first(candidates.len(), &|index| trial_if_valid::<S>(&candidates[index], replayer), growth)
     }
 
     /// Continues with the first candidate that fails in the same way, and returns its index.
     fn take_first(&mut self, mut candidates: Vec<S::Scenario>) -> Option<usize> {
         let (index, Trial { report, size, .. }) = self.first(&candidates, Growth::Refused)?;
-        let Mode::Playing(trials) = &self.mode else { return None };
+        let Mode::Playing(trials, _) = &self.mode else { return None };
         self.best = candidates.swap_remove(index);
         self.steps += 1;
         trials.progress.say(size.line());
@@ -280,10 +265,10 @@ impl<S: System> Shrunk<S> {
         Trace::new(self.scenario.clone(), self.report.digest.clone(), self.report.outcome.clone())
     }
 
-    /// Saves that trace with its steadiness, which `verify` later shows as the failures before.
-    pub(crate) fn save(&self, path: &Path) -> Result<(), trace::Error<S>> {
+    /// The file of that trace, with its steadiness, which `verify` later shows as the failures before.
+    pub(crate) fn json(&self) -> Vec<u8> {
         let reseeded = FailureCount { failed: self.gain.steadiness, played: OTHER_DICE };
-        self.trace().save_with(NeighbourCounts { reseeded, ..NeighbourCounts::default() }, path)
+        self.trace().json_with(NeighbourCounts { reseeded, ..NeighbourCounts::default() })
     }
 }
 

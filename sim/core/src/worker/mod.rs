@@ -47,6 +47,8 @@ pub(crate) enum Source {
     Seed(u64),
     Branch(u64, Branch),
     Trace(PathBuf),
+    /// The content of a trace.
+    Json(String),
     /// The same operations and faults, with the random choices of another seed.
     Neighbour(Box<Self>, u64),
 }

@@ -45,8 +45,9 @@ impl Player<'_> {
             }
             Request::Shrink { trace, jobs } => {
                 let options = shrink::Options { jobs: *jobs, time_limit: SHRINKING_TIME, steps: None, progress: false };
-                let small = (self.load)(&Saved::read(trace)?)?.shrunk(&options)?;
-                (small.play(), small)
+                let file = Saved::read(trace)?;
+                let (report, small) = (self.load)(&file)?.shrunk(&options)?;
+                return Ok(Reply::Run(Box::new(Run::new(&file.system(), report, Some(String::from_utf8(small)?)))));
             }
             Request::Page { trace, replay } => return (self.page)(&Saved::read(trace)?, replay).map(Reply::Page),
         };
@@ -59,6 +60,7 @@ impl Player<'_> {
             Source::Seed(seed) => (self.draw)(*seed),
             Source::Branch(seed, branch) => (self.draw)(*seed).branched(*branch),
             Source::Trace(path) => (self.load)(&Saved::read(path)?)?,
+            Source::Json(trace) => (self.load)(&Saved::in_memory(trace))?,
             Source::Neighbour(source, seed) => self.universe(source)?.with_seed(*seed),
         })
     }
