@@ -15,6 +15,7 @@ use crate::play::watch;
 use crate::run::film::What;
 use crate::run::remarks::Remarks;
 use crate::run::report::{self, Report};
+use crate::run::verdict::Verdict;
 use crate::run::{Cluster, migrate, trace};
 use crate::search::shrink;
 use crate::universe::Watch;
@@ -95,7 +96,13 @@ impl System for Cluster {
     }
 
     fn broken_rules(scenario: &Scenario) -> Vec<String> {
-        let (_, footage) = watch(scenario, Watch { film: true, ..Watch::default() });
+        let filmed = Watch { film: true, ..Watch::default() };
+        let (report, mut footage) = watch(scenario, filmed);
+        // A step check panics before the audit sees the wrong step.
+        let mut unchecked = scenario.clone();
+        if matches!(report.outcome, Verdict::Panic(_)) && unchecked.knobs.remove("check.skip").is_some() {
+            footage.film.extend(watch(&unchecked, filmed).1.film);
+        }
         let mut places = Vec::new();
         for event in footage.film {
             if let What::Mistake { place, .. } = event.what

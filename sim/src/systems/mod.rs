@@ -43,9 +43,11 @@ pub(crate) fn subjects() -> Subjects {
     subjects
 }
 
-/// Whether a function is in a crate of the engine, or in the server.
+/// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
+/// no suspect.
 fn is_of_orrery(path: &str) -> bool {
-    path.starts_with("engine") || path.starts_with("server::")
+    let observes = ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
+    (path.starts_with("engine") || path.starts_with("server::")) && !observes
 }
 
 /// The name of a system, and what draws its universe.

@@ -1,7 +1,7 @@
 //! Names the code that is most likely to cause a failure.
 //!
 //! The failing scenario and its [neighbours](crate::neighbours) are played. Each run shows *signs*: the functions that it enters,
-//! the probes that it passes, the rules that it breaks, its faults, and the stack of its panic. A sign is suspect if the failing
+//! the probes that it passes, the rules that it breaks, its faults, its log, and the stack of its panic. A sign is suspect if the failing
 //! runs show it, and the passing ones do not. This is statistical fault localization (Liblit et al., "Scalable Statistical Bug
 //! Isolation", PLDI 2005). The ranking is evidence and no proof: a function that runs in every universe can be wrong too.
 
@@ -16,7 +16,7 @@ use std::time::Duration;
 use commands::Progress;
 
 use self::coverage::Coverage;
-use self::ranking::Runs;
+use self::ranking::Comparison;
 use self::spectrum::Sign;
 use crate::host::{WallClock, interrupt};
 use crate::neighbours::Neighbours;
@@ -28,7 +28,7 @@ use crate::{Purpose, System, isolation};
 /// The most neighbours that are played.
 const NEIGHBOURS: usize = 64;
 
-/// No neighbour starts after this long. A shrunk trace needs far less, so its ranking does not depend on the machine.
+/// No neighbour starts after this long. Most shrunk traces need less, and their ranking does not depend on the machine.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// The crates that run a test, and are not under test.
@@ -62,7 +62,7 @@ pub fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> String {
     let neighbours = Neighbours::<S>::of(scenario);
     let nth = |run: usize| run.checked_sub(1).map_or_else(|| scenario.clone(), |index| neighbours.get(index));
     let lines = rank(
-        &|run| S::play(&nth(run), Purpose::Verdict).report.without_remarks(),
+        &|run| { let played = S::play(&nth(run), Purpose::Suspects); (played.report.without_remarks(), played.log) },
         &|run| S::broken_rules(&nth(run)),
         &|path| can_be_tested(path) && S::has_function(path),
     );
@@ -83,22 +83,23 @@ fn can_be_tested(path: &str) -> bool {
     is_crate && !HARNESS.contains(&root) && !path.starts_with("engine_base::probe::")
 }
 
-/// Run 0 is the failing scenario, and the others are its neighbours.
+/// Run 0 is the failing scenario, and the others are its neighbours. `play` returns the report and the log.
 fn rank(
-    play: &dyn Fn(usize) -> Report,
+    play: &dyn Fn(usize) -> (Report, Vec<String>),
     broken_rules: &dyn Fn(usize) -> Vec<String>,
     is_tested: &dyn Fn(&str) -> bool,
 ) -> Vec<String> {
+    #[expect(clippy::disallowed_types, reason = "outside of any universe")]
+    static BREAKPOINTS: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _only_user = BREAKPOINTS.lock();
     let coverage = Coverage::of(is_tested);
     let observe = |run, rules: Vec<String>| {
-        let ((report, calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
+        let (((report, log), calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
         let mut signs: Vec<Sign> = rules.into_iter().map(Sign::Rule).collect();
         signs.extend(backtrace.iter().flat_map(|backtrace| spectrum::of_panic(backtrace, is_tested)));
         signs.extend(spectrum::of_report(&report));
         signs.extend(spectrum::of_calls(calls, is_tested));
-        if std::env::var_os("SIM_SPECTRA").is_some() {
-            eprintln!("{}", serde_json::json!([report.outcome.signature(), signs]));
-        }
+        signs.extend(spectrum::of_log(&log));
         (report.outcome, signs)
     };
     let (clock, progress) = (WallClock::start(), Progress::new(NEIGHBOURS as u64, "neighbours", Some(TIME_LIMIT)));
@@ -106,15 +107,18 @@ fn rank(
     // The audit costs a further run, and only rules that the scenario itself breaks are suspects.
     let needs_audit = !rules.is_empty();
     let (_, signs) = observe(0, rules);
-    let (mut failing, mut passing) = (Runs::default(), Runs::default());
-    failing.add(signs.clone());
+    if signs.is_empty() {
+        return vec!["no suspects: this run shows no functions, probes, faults or log".into()];
+    }
+    let mut comparison = Comparison::default();
+    comparison.failing.add(signs.clone());
     for run in (1..=NEIGHBOURS).take_while(|_| clock.elapsed() < TIME_LIMIT && !interrupt::has_come()) {
         match observe(run, if needs_audit { broken_rules(run) } else { Vec::new() }) {
-            (Verdict::Pass, signs) => passing.add(signs),
-            (outcome, signs) if is_failure(&outcome) => failing.add(signs),
+            (Verdict::Pass, signs) => comparison.passing.add(signs),
+            (outcome, signs) if is_failure(&outcome) => comparison.failing.add(signs),
             _ => {}
         }
         progress.advance(1);
     }
-    ranking::lines(&signs, &failing, &passing)
+    comparison.lines(&signs)
 }

@@ -1,13 +1,31 @@
 //! Ranks the signs of a failing run, and puts the best ones into words.
+//!
+//! A correct engine breaks no rule and does not panic, so these signs come first. All others mean something only beside runs that
+//! pass. Dozens of functions often separate the runs equally well. Among these, the larger ones have more room for a mistake, and
+//! those that the run enters late have more to do with its failure than with its start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::spectrum::Sign;
 
+/// How many suspects are shown, and how many of them can be broken rules.
 const SHOWN: usize = 3;
+const RULES: usize = 2;
 
-/// With fewer failing or passing runs than this, many places separate them by chance.
+/// With fewer failing or passing runs than this, many signs separate them by chance.
 const ENOUGH_RUNS: usize = 5;
+
+/// A sign is weak if its share of the failing runs exceeds that of the passing ones by less than this.
+const CLEAR_CONTRAST: f64 = 0.3;
+
+/// Beyond this, the size of a function tells more about inlining than about its source.
+const LARGE_BYTES: usize = 2_000;
+
+/// Which function calls another one first can be chance.
+const CALL_WEIGHT: f64 = 0.8;
+
+/// That of a middling function, for a sign without a size or a time.
+const PLAIN_WEIGHT: f64 = 0.8;
 
 /// The runs with one outcome.
 #[derive(Default)]
@@ -33,13 +51,98 @@ impl Runs {
     }
 }
 
-pub(super) fn lines(signs: &[Sign], failing: &Runs, passing: &Runs) -> Vec<String> {
-    let mut ranked: Vec<_> = signs.iter().map(|sign| (failing.share(sign) - passing.share(sign), sign)).collect();
-    ranked.sort_by(|a, b| b.0.total_cmp(&a.0));
-    let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
-    lines.extend(ranked.iter().take(SHOWN).map(|(_, sign)| format!("{sign:?}")));
-    if failing.count.min(passing.count) < ENOUGH_RUNS {
-        lines.push("too few runs to trust this".into());
+#[derive(Default)]
+pub(super) struct Comparison {
+    pub failing: Runs,
+    pub passing: Runs,
+}
+
+impl Comparison {
+    /// A title, the suspects among the signs of a failing run, and what limits their worth.
+    pub fn lines(&self, signs: &[Sign]) -> Vec<String> {
+        let Self { failing, passing } = self;
+        let ranked = self.ranked(signs);
+        let rules = signs.iter().filter(|sign| matches!(sign, Sign::Rule(_))).take(RULES);
+        let stack = || signs.iter().filter(|sign| matches!(sign, Sign::Panic(_)));
+        let all = rules.chain(stack().take(1)).chain(ranked.iter().copied()).chain(stack());
+        let (functions, others): (Vec<&Sign>, Vec<&Sign>) = all.partition(|sign| sign.function().is_some());
+        let mut named = BTreeSet::new();
+        // A rule knows only the last part of its function's path.
+        let functions = functions.into_iter().filter(|&sign| named.insert(sign.function().and_then(|path| path.rsplit("::").next())));
+        let suspects: Vec<&Sign> = functions.chain(others).take(SHOWN).collect();
+
+        let line = |sign: &Sign| format!("{sign} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign));
+        let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
+        lines.extend(suspects.iter().zip(1..).map(|(sign, rank)| format!("{rank}. {}", line(sign))));
+        let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;
+        let event = ranked.iter().find(|sign| matches!(sign, Sign::Probe { .. } | Sign::Fault(_)) && is_clear(sign));
+        lines.extend(event.filter(|sign| !suspects.contains(sign)).map(|sign| format!("also: {}", line(sign))));
+        match (failing.count < ENOUGH_RUNS, passing.count < ENOUGH_RUNS) {
+            (true, true) => lines.push("too few runs for a reliable ranking: a shrunk trace gets more".into()),
+            (true, false) => lines.push("too few failing runs for a reliable ranking".into()),
+            (false, true) => lines.push("too few passing runs for a reliable ranking".into()),
+            _ if !signs.iter().any(is_clear) => lines.push("nothing separates these runs clearly".into()),
+            _ => {}
+        }
+        lines
     }
-    lines
+
+    fn contrast(&self, sign: &Sign) -> f64 {
+        self.failing.share(sign) - self.passing.share(sign)
+    }
+
+    /// The signs that failing runs show more often than passing ones, the best first.
+    fn ranked<'a>(&self, signs: &'a [Sign]) -> Vec<&'a Sign> {
+        let score = |(place, sign): (usize, &'a Sign)| {
+            let lateness = (place + 1) as f64 / signs.len() as f64;
+            let of_code = |bytes: usize| lateness * (bytes.min(LARGE_BYTES) as f64 / LARGE_BYTES as f64).powf(0.2);
+            let weight = match sign {
+                Sign::Rule(_) | Sign::Panic(_) => return None,
+                Sign::Entry(function) => of_code(function.bytes),
+                Sign::Call { caller, .. } => CALL_WEIGHT * of_code(caller.bytes),
+                Sign::Probe { .. } | Sign::Fault(_) | Sign::LogLine(_) => PLAIN_WEIGHT,
+            };
+            // Wrong code can run without harm, but no run fails without it. So a failing run that lacks a sign counts most.
+            let (share, contrast) = (self.failing.share(sign), self.contrast(sign));
+            (self.passing.count > 0 && contrast > 0.0).then(|| (share * share * contrast.sqrt() * weight, sign))
+        };
+        let mut scored: Vec<(f64, &Sign)> = signs.iter().enumerate().filter_map(score).collect();
+        scored.sort_by(|one, other| other.0.total_cmp(&one.0));
+        scored.into_iter().map(|(_, sign)| sign).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Words in backquotes are rules, and the others are faults.
+    fn lines(failing: &[&str], passing: &[&str]) -> Vec<String> {
+        let sign = |word: &str| if word.starts_with('`') { Sign::Rule(word.into()) } else { Sign::Fault(word.into()) };
+        let signs = |run: &str| run.split(' ').map(sign).collect::<Vec<_>>();
+        let mut comparison = Comparison::default();
+        for (runs, texts) in [(&mut comparison.failing, failing), (&mut comparison.passing, passing)] {
+            for text in texts {
+                runs.add(signs(text));
+            }
+        }
+        comparison.lines(&signs(failing[0]))
+    }
+
+    #[test]
+    fn rules_come_first_and_then_what_only_failing_runs_show() {
+        let expected = [
+            "suspects, from 5 failing and 5 passing runs",
+            "1. `f` breaks its rule (5 failing, 1 passing)",
+            "2. the fault \"rare\" happens (5 failing, 0 passing)",
+            "3. the fault \"some\" happens (5 failing, 2 passing)",
+        ];
+        assert_eq!(lines(&["all some rare `f`"; 5], &["all `f`", "all some", "all some", "all", "all"]), expected);
+    }
+
+    #[test]
+    fn too_few_runs_are_named() {
+        assert_eq!(lines(&["all"; 5], &[])[1..], ["too few passing runs for a reliable ranking"]);
+        assert_eq!(lines(&["all"], &["all"; 5])[1..], ["too few failing runs for a reliable ranking"]);
+    }
 }

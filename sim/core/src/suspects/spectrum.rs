@@ -1,13 +1,18 @@
 //! What one run has shown.
 
 use std::backtrace::Backtrace;
+use std::collections::BTreeSet;
+use std::fmt;
 
+use engine_base::check;
 use engine_base::probe::PROBES;
-use serde::Serialize;
 
 use super::symbols::{self, Symbol};
 use crate::branch::PLANTED;
 use crate::report::Report;
+
+/// How many characters of a line of a log count.
+const LINE: usize = 120;
 
 /// The first call of a function in a run.
 pub(super) struct Call {
@@ -16,35 +21,53 @@ pub(super) struct Call {
 }
 
 /// Something that a run shows, or does not show.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Sign {
-    /// The run breaks a rule that a function should keep. The text is like `` `commit` in src/store.rs ``.
+    /// The run breaks a rule that a function should keep, as [`System::broken_rules`](crate::System::broken_rules) names it.
     Rule(String),
-    /// A function is on the stack of a panic, so many functions away from it.
-    Panic {
-        function: String,
-        depth: usize,
-    },
-    Probe {
-        name: String,
-        function: Option<&'static str>,
-    },
-    /// A function has a piece of code for each of its closures and type arguments.
-    Entry {
-        function: &'static str,
-        address: usize,
-        bytes: usize,
-    },
-    /// A function is the first one that calls another.
-    Call {
-        function: &'static str,
-        callee: &'static str,
-    },
+    /// This function is on the stack of a panic.
+    Panic(String),
+    Probe { name: String, function: Option<&'static str> },
+    /// A function has a symbol for each of its closures and type arguments.
+    Entry(&'static Symbol),
+    /// A function is the first one that calls another. That tells of a branch within it.
+    Call { caller: &'static Symbol, callee: &'static str },
     Fault(String),
+    LogLine(String),
+}
+
+impl Sign {
+    pub fn function(&self) -> Option<&str> {
+        match self {
+            Self::Rule(place) => place.split('`').nth(1),
+            Self::Panic(function) => Some(function),
+            Self::Probe { function, .. } => *function,
+            Self::Entry(symbol) | Self::Call { caller: symbol, .. } => Some(&symbol.path),
+            Self::Fault(_) | Self::LogLine(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for Sign {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let function = self.function().and_then(|path| path.rsplit_once("::"));
+        let who = function.map_or_else(|| "the run".to_owned(), |(module, name)| format!("`{name}` in {module}"));
+        match self {
+            Self::Rule(place) => write!(f, "{place} breaks its rule"),
+            Self::Panic(_) => write!(f, "{who} is on the stack of the panic"),
+            Self::Probe { name, .. } => write!(f, "{who} passes the probe \"{name}\""),
+            Self::Entry(_) => write!(f, "{who} runs"),
+            Self::Call { callee, .. } => write!(f, "{who} calls {} first", callee.rsplit("::").next().unwrap_or_default()),
+            Self::Fault(name) => write!(f, "the fault \"{name}\" happens"),
+            Self::LogLine(line) => write!(f, "a program prints {line:?}"),
+        }
+    }
 }
 
 pub(super) fn of_report(report: &Report) -> impl Iterator<Item = Sign> {
-    let probes = report.probes.keys().filter(|name| *name != PLANTED).map(|name| Sign::Probe {
+    // A step check only notices a bug, and a real bug has no probe that says when it acts.
+    let names = report.probes.keys().filter(|name| *name != PLANTED && !name.starts_with(check::PREFIX));
+    let probes = names.map(|name| Sign::Probe {
         name: name.clone(),
         function: PROBES.iter().find(|probe| probe.name == name).and_then(symbols::function_around),
     });
@@ -52,21 +75,31 @@ pub(super) fn of_report(report: &Report) -> impl Iterator<Item = Sign> {
     probes.chain(faults.map(|(name, _)| Sign::Fault(name.clone())))
 }
 
+/// Words with digits are replaced, so that the lines which one place in the code prints are equal.
+pub(super) fn of_log(log: &[String]) -> BTreeSet<Sign> {
+    let pattern = |line: &String| {
+        let words = line.split([' ', '"', ',']).filter(|word| !word.is_empty());
+        let mut words: Vec<&str> = words.map(|word| if word.contains(char::is_numeric) { "#" } else { word }).collect();
+        words.dedup();
+        Sign::LogLine(words.join(" ").chars().take(LINE).collect())
+    };
+    log.iter().map(pattern).collect()
+}
+
 pub(super) fn of_calls(calls: Vec<Call>, is_tested: &dyn Fn(&str) -> bool) -> Vec<Sign> {
     let mut signs = Vec::new();
-    for Call { function: Symbol { path, address, bytes, .. }, caller } in calls {
-        signs.push(Sign::Entry { function: path, address: *address, bytes: *bytes });
-        let caller = caller.filter(|caller| is_tested(&caller.path) && caller.path != *path);
-        signs.extend(caller.map(|caller| Sign::Call { function: &caller.path, callee: path }));
+    for Call { function, caller } in calls {
+        signs.push(Sign::Entry(function));
+        let caller = caller.filter(|caller| is_tested(&caller.path) && caller.path != function.path);
+        signs.extend(caller.map(|caller| Sign::Call { caller, callee: &function.path }));
     }
     signs
 }
 
+/// The innermost function comes first.
 pub(super) fn of_panic(backtrace: &Backtrace, is_tested: &dyn Fn(&str) -> bool) -> Vec<Sign> {
     // The standard library offers the frames only as text, in lines like `  7: name`.
     let text = backtrace.to_string();
     let names = text.lines().filter_map(|line| Some(symbols::function_of(line.split_once(": ")?.1)));
-    let mut functions: Vec<String> = names.filter(|function| is_tested(function)).collect();
-    functions.dedup();
-    functions.into_iter().enumerate().map(|(depth, function)| Sign::Panic { function, depth }).collect()
+    names.filter(|function| is_tested(function)).map(Sign::Panic).collect()
 }

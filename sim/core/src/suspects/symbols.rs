@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use engine_base::probe::Probe;
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Symbol {
     /// In the memory of this process.
     pub address: usize,
