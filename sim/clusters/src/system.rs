@@ -67,7 +67,11 @@ impl System for Programs {
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<Remarks> {
-        let run = if matches!(purpose, Purpose::Shrinking | Purpose::Suspects) { Run::once(scenario, None) } else { Run::confirmed(scenario) };
+        let run = if matches!(purpose, Purpose::Shrinking | Purpose::Suspects) {
+            Run::once(scenario, None)
+        } else {
+            Run::confirmed(scenario)
+        };
         let mut played = Played::from(run.report);
         if purpose == Purpose::Story {
             let entries = (1..).zip(&run.timeline.entries);

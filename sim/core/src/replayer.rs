@@ -11,7 +11,10 @@ pub(crate) enum Replayer {
     /// Only a second run shows that a scenario is not deterministic.
     Twice,
     /// For a scenario that may hang, or end its process.
-    InWorkers { pool: Pool, twice: bool },
+    InWorkers {
+        pool: Pool,
+        twice: bool,
+    },
 }
 
 impl Replayer {

@@ -200,7 +200,7 @@ impl<S: System> Trace<S> {
     }
 
     pub(crate) fn json_with(&self, neighbours: NeighbourCounts) -> Vec<u8> {
- self.stored(Some(neighbours)).json()
+        self.stored(Some(neighbours)).json()
     }
 
     fn stored(&self, neighbours: Option<NeighbourCounts>) -> Stored<&S::Scenario> {

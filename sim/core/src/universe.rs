@@ -130,8 +130,8 @@ impl<S: System> Erased for Typed<S> {
 
     fn shrunk(&self, options: &shrink::Options) -> anyhow::Result<(Report, Vec<u8>)> {
         let small = shrink::shrink::<S>(&self.0, options)?;
-let trace = small.json();
-Ok((small.report.without_remarks(), trace))
+        let trace = small.json();
+        Ok((small.report.without_remarks(), trace))
     }
 
     fn describe(&self) -> Description {

@@ -46,7 +46,8 @@ pub(crate) fn subjects() -> Subjects {
 /// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
 /// no suspect.
 fn is_of_orrery(path: &str) -> bool {
-    let observes = ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
+    let observes =
+        ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
     (path.starts_with("engine") || path.starts_with("server::")) && !observes
 }
 

@@ -7,9 +7,9 @@ use sim_core::report::Undone as _;
 use sim_core::suspects;
 use sim_core::verdict::Verdict;
 
-use crate::system::Programs;
 use crate::run::Run;
 use crate::scenario::Scenario;
+use crate::system::Programs;
 
 /// Plays a scenario, and returns its page. `replay` is the command that plays it again.
 pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {

@@ -6,15 +6,15 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use commands::files;
 
+use super::memory::WorkerLimits;
 use super::{print, print_json};
 use crate::brief::Detail;
 use crate::host::interrupt;
-use super::memory::WorkerLimits;
-use crate::worker::Limits;
 use crate::replayer::Replayer;
 use crate::saved::Saved;
 use crate::trace::Trace;
 use crate::verdict::Verdict;
+use crate::worker::Limits;
 use crate::{Purpose, System, Universe, digest, isolation, program, report, shrink};
 
 /// How many runs that hang fit into the time limit of shrinking.

@@ -11,17 +11,17 @@ use commands::{Progress, files};
 use serde::Serialize;
 
 use super::arguments::Jobs;
+use super::memory::WorkerLimits;
 use super::{print, print_json, refuse_same};
 use crate::host::{WallClock, stacks};
 use crate::neighbours::{FailureCount, NeighbourCounts, Neighbours};
 use crate::odds::is_failure;
-use crate::report::{Report, row};
-use super::memory::WorkerLimits;
-use crate::worker::Limits;
 use crate::replayer::Replayer;
+use crate::report::{Report, row};
 use crate::saved::Saved;
 use crate::trace::{self, Trace};
 use crate::verdict::Verdict;
+use crate::worker::Limits;
 use crate::{Purpose, System, program};
 
 /// With this exit code, `git bisect run` skips a revision. It takes all lower ones but 0 for "bad".

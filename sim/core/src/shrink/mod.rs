@@ -16,6 +16,7 @@
 mod ddmin;
 mod proposals;
 mod size;
+mod thinning;
 mod trials;
 
 use std::path::PathBuf;
@@ -25,9 +26,9 @@ use serde::Serialize;
 
 use crate::host::interrupt;
 use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
+use crate::replayer::Replayer;
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
-use crate::replayer::Replayer;
 use crate::{Played, Purpose, System};
 pub use ddmin::ddmin;
 pub(crate) use proposals::proposals;
@@ -97,7 +98,11 @@ pub fn shrink<S: System>(scenario: &S::Scenario, options: &Options) -> Result<Sh
     }
 }
 
-pub(crate) fn shrink_with<S: System>(scenario: &S::Scenario, replayer: &Replayer, options: &Options) -> Result<Shrunk<S>, Error<S>> {
+pub(crate) fn shrink_with<S: System>(
+    scenario: &S::Scenario,
+    replayer: &Replayer,
+    options: &Options,
+) -> Result<Shrunk<S>, Error<S>> {
     let original = trial::<S>(scenario, replayer);
     if original.report.outcome.is_pass() {
         return Err(Error::Passes);

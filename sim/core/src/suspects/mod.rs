@@ -62,7 +62,10 @@ pub fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> String {
     let neighbours = Neighbours::<S>::of(scenario);
     let nth = |run: usize| run.checked_sub(1).map_or_else(|| scenario.clone(), |index| neighbours.get(index));
     let lines = rank(
-        &|run| { let played = S::play(&nth(run), Purpose::Suspects); (played.report.without_remarks(), played.log) },
+        &|run| {
+            let played = S::play(&nth(run), Purpose::Suspects);
+            (played.report.without_remarks(), played.log)
+        },
         &|run| S::broken_rules(&nth(run)),
         &|path| can_be_tested(path) && S::has_function(path),
     );

@@ -68,10 +68,13 @@ impl Comparison {
         let (functions, others): (Vec<&Sign>, Vec<&Sign>) = all.partition(|sign| sign.function().is_some());
         let mut named = BTreeSet::new();
         // A rule knows only the last part of its function's path.
-        let functions = functions.into_iter().filter(|&sign| named.insert(sign.function().and_then(|path| path.rsplit("::").next())));
+        let functions = functions
+            .into_iter()
+            .filter(|&sign| named.insert(sign.function().and_then(|path| path.rsplit("::").next())));
         let suspects: Vec<&Sign> = functions.chain(others).take(SHOWN).collect();
 
-        let line = |sign: &Sign| format!("{sign} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign));
+        let line =
+            |sign: &Sign| format!("{sign} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign));
         let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
         lines.extend(suspects.iter().zip(1..).map(|(sign, rank)| format!("{rank}. {}", line(sign))));
         let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;

@@ -27,11 +27,17 @@ pub(super) enum Sign {
     Rule(String),
     /// This function is on the stack of a panic.
     Panic(String),
-    Probe { name: String, function: Option<&'static str> },
+    Probe {
+        name: String,
+        function: Option<&'static str>,
+    },
     /// A function has a symbol for each of its closures and type arguments.
     Entry(&'static Symbol),
     /// A function is the first one that calls another. That tells of a branch within it.
-    Call { caller: &'static Symbol, callee: &'static str },
+    Call {
+        caller: &'static Symbol,
+        callee: &'static str,
+    },
     Fault(String),
     LogLine(String),
 }
@@ -57,7 +63,9 @@ impl fmt::Display for Sign {
             Self::Panic(_) => write!(f, "{who} is on the stack of the panic"),
             Self::Probe { name, .. } => write!(f, "{who} passes the probe \"{name}\""),
             Self::Entry(_) => write!(f, "{who} runs"),
-            Self::Call { callee, .. } => write!(f, "{who} calls {} first", callee.rsplit("::").next().unwrap_or_default()),
+            Self::Call { callee, .. } => {
+                write!(f, "{who} calls {} first", callee.rsplit("::").next().unwrap_or_default())
+            }
             Self::Fault(name) => write!(f, "the fault \"{name}\" happens"),
             Self::LogLine(line) => write!(f, "a program prints {line:?}"),
         }

@@ -7,6 +7,7 @@
 //! faults by [fates](scenarios::Fate), if a few lost messages or failed disk operations are enough. And they tie faults
 //! at a fixed time to an event at that time.
 
+mod ending;
 mod leap;
 mod miniature;
 mod nodes;

@@ -29,13 +29,22 @@ pub(super) fn clients(shrinker: &mut Shrinker<'_>) {
 
 /// Removes operations and faults. One candidate can lack some of both, and first lacks all faults.
 pub(super) fn items(shrinker: &mut Shrinker<'_>) {
-    let is_step = |item: &Item| matches!(item, Item::Step { .. });
-    let faults = |scenario: &Scenario| all(scenario).into_iter().filter(|item| !is_step(item)).collect();
-    shrinker.reduce(faults, |scenario, faults: Vec<Item>| {
-        let steps = all(scenario).into_iter().filter(is_step);
-        only(scenario, &steps.chain(faults).collect::<Vec<_>>())
-    });
+    shrinker.reduce(faults, |scenario, kept| only(scenario, &[steps(scenario), kept].concat()));
     shrinker.reduce(all, |scenario, items| only(scenario, &items));
+}
+
+/// Removes many operations at once while all faults stay, and then many faults.
+pub(super) fn thin(shrinker: &mut Shrinker<'_>) {
+    shrinker.thin(steps, |scenario, kept| only(scenario, &[kept, faults(scenario)].concat()));
+    shrinker.thin(faults, |scenario, kept| only(scenario, &[steps(scenario), kept].concat()));
+}
+
+fn steps(scenario: &Scenario) -> Vec<Item> {
+    all(scenario).into_iter().filter(|item| matches!(item, Item::Step { .. })).collect()
+}
+
+fn faults(scenario: &Scenario) -> Vec<Item> {
+    all(scenario).into_iter().filter(|item| !matches!(item, Item::Step { .. })).collect()
 }
 
 /// Removes parts of operations, such as statements.

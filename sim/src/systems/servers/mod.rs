@@ -110,6 +110,7 @@ impl System for Servers {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        remove_most(shrinker);
         for seeds in [0, OTHER_SEEDS] {
             shrinker.try_other_seeds(seeds);
             shrinker.repeat(&[remove_parts, lower_counts, remove_work, simplify_options]);
@@ -143,6 +144,17 @@ pub(super) fn adapter() -> Adapter<Servers> {
         faults::names(),
         Branching::Forks(Scenario::forked),
     )
+}
+
+/// A run of servers is slow, so a minute has only some hundred candidates. The first ones must be bold.
+fn remove_most(shrinker: &mut Shrinker<'_, Servers>) {
+    shrinker.adopt(vec![Scenario { trials: Vec::new(), ..shrinker.best().clone() }]);
+    shrinker.adopt(vec![Scenario { steps: Vec::new(), ..shrinker.best().clone() }]);
+    shrinker.thin(
+        |scenario| scenario.work().operations,
+        |scenario, operations| scenario.with_work(scenario.work().with_operations(operations)),
+    );
+    shrinker.thin(|scenario| scenario.steps.clone(), |scenario, steps| Scenario { steps, ..scenario.clone() });
 }
 
 fn remove_parts(shrinker: &mut Shrinker<'_, Servers>) {
