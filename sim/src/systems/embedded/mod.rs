@@ -12,7 +12,7 @@ mod online;
 mod operation;
 mod run;
 mod schedule;
-mod versions;
+mod trial;
 mod workload;
 
 use engine::probe::Probe;
@@ -39,8 +39,8 @@ pub use schedule::AimedFault;
 const SUBJECT: Subject = Subject { name: Embedded::NAME, checkers: &ledger::CHECKERS, stack_bytes: stacks::SHALLOW };
 
 /// The operations of a seed, and its [`Options::budget`].
-const DRAWN_OPERATIONS: usize = 500;
-const DRAWN_BUDGET: u64 = 1_000_000;
+const DRAWN_OPERATIONS: usize = 330;
+const DRAWN_BUDGET: u64 = 500_000;
 
 const MAX_THREADS: u64 = 8;
 const MAX_ACCOUNTS: u64 = 1_000;
@@ -200,7 +200,7 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         changes_schema,
         budget: overrides.ops.is_none().then_some(DRAWN_BUDGET),
     };
-    let per_life = 12 + below(random, 30) as usize;
+    let per_life = 12 + below(random, if changes_schema { 90 } else { 30 }) as usize;
     let classes = overrides.classes(source, &[]);
     let kills =
         classes.contains(&Class::Crashes) && overrides.only().is_none_or(|names| names.contains(&FaultName::Kill));

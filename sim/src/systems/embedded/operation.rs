@@ -52,6 +52,8 @@ pub enum Action {
     /// A transaction on the tables `parent` and `child`, whose statements the seed draws.
     Edit {
         seed: u32,
+        /// Chooses the index or constraint that most statements add, violate or repair. Numbers wrap around.
+        focus: u8,
         /// Whether some of them change the schema.
         alters: bool,
         rolls_back: bool,
@@ -60,9 +62,9 @@ pub enum Action {
     /// A single UPDATE of `child`.
     Touch { seed: u32, locks: bool },
     /// Gives `child` an index or a constraint, mostly online, and audits it.
-    Build { seed: u32, locks: bool },
+    Build { seed: u32, focus: u8, locks: bool },
     /// A trial of large transactions on a versioned store of its own.
-    Versions { seed: u32 },
+    Trial { seed: u32 },
     /// Lets a fault strike after so many latches, from now or from the next COMMIT.
     Aim { fault: AimedFault, latches: u16, at_commit: bool },
 }
@@ -199,7 +201,7 @@ impl fmt::Display for Action {
             }
             Self::Touch { locks, .. } => return write!(f, "touch{}", with(locks)),
             Self::Build { locks, .. } => return write!(f, "build{}", with(locks)),
-            Self::Versions { seed } => return write!(f, "trial {seed} of a versioned store"),
+            Self::Trial { seed } => return write!(f, "trial {seed} of a versioned store"),
             Self::Aim { .. } => return f.write_str("aim a fault"),
             Self::Audit => return f.write_str("audit"),
             Self::Change { change, serializable, rolls_back, locks } => (change, serializable, rolls_back, locks),

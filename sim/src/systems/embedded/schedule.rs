@@ -16,6 +16,8 @@ const SHORT_PAUSE_NS: u64 = 2_000;
 /// Once in [`PAUSES`] times, it stops for up to this long, like a thread that loses its core.
 const LONG_PAUSE_NS: u64 = 1_000_000;
 const PAUSES: u64 = 32;
+/// Other threads can run a transaction or two in this time.
+const DELAY_NS: u64 = 30_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -40,6 +42,7 @@ enum Aim {
 pub(super) struct Schedule {
     disk: RefCell<Option<SimDisk>>,
     aim: Cell<Aim>,
+    is_delayed: Cell<bool>,
     /// Whether an aimed fault has filled the disk in this life.
     pub was_full: Cell<bool>,
 }
@@ -67,6 +70,11 @@ impl Schedule {
         }
     }
 
+    /// Holds the present thread at its next latch.
+    pub fn delay(&self) {
+        self.is_delayed.set(true);
+    }
+
     pub fn end_operation(&self) {
         if let Aim::DiskIsFull = self.aim.get() {
             self.disk().set_capacity(None);
@@ -82,7 +90,7 @@ impl Schedule {
         }
         machine.renew_after_branch(dice);
         let longest = if below(dice, PAUSES) == 0 { LONG_PAUSE_NS } else { SHORT_PAUSE_NS };
-        machine.take_busy_ns() + 1 + below(dice, longest)
+        machine.take_busy_ns() + 1 + below(dice, if self.is_delayed.take() { DELAY_NS } else { longest })
     }
 
     fn strike(&self, machine: &Machine, fault: AimedFault) -> Aim {

@@ -20,7 +20,7 @@ enum Kind {
     Alter,
     Touch,
     Build,
-    Versions,
+    Trial,
     Aim(AimedFault),
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Workload {
 
 /// Items are unloaded in each phase, because the time of an audit grows with their number.
 const FIXED: [(Kind, usize); 4] =
-    [(Kind::Versions, 5), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
+    [(Kind::Trial, 10), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
 
 const VARIED: [(Kind, usize); 12] = [
     (Kind::Transfer, 6),
@@ -51,7 +51,7 @@ const VARIED: [(Kind, usize); 12] = [
     (Kind::Plain(Action::Checkpoint), 1),
 ];
 
-const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 24), (Kind::Build, 8), (Kind::Versions, 3)];
+const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 20), (Kind::Build, 10), (Kind::Trial, 6)];
 
 const VARIED_WITH_SCHEMA: [(Kind, usize); 8] = [
     (Kind::Edit, 8),
@@ -69,8 +69,8 @@ const THRESHOLDS: [(&str, u64, u64); 5] = [
     ("mvcc.write_buffer", 40, 1_500),
     ("mvcc.spill_chunk", 50, 400),
     ("ddl.index_step", 60, 100),
-    ("ddl.small_table", 30, 200),
-    ("ddl.memory", 30, 200),
+    ("ddl.small_table", 50, 80),
+    ("ddl.memory", 50, 200),
 ];
 
 pub(super) fn draw_thresholds(random: &mut impl Draw) -> Knobs {
@@ -82,6 +82,7 @@ pub(super) fn draw_thresholds(random: &mut impl Draw) -> Knobs {
 
 struct Phase {
     kinds: Swarm<Kind>,
+    focus: u8,
     locks_ppm: u32,
     serializable_ppm: u32,
     rollbacks_ppm: u32,
@@ -112,6 +113,7 @@ impl Phase {
         );
         Self {
             kinds: Swarm::draw(random, fixed, &varied),
+            focus: random.draw() as u8,
             locks_ppm: choose(random, &[0, 500_000, MILLION]),
             serializable_ppm: choose(random, &[0, 300_000, 800_000]),
             rollbacks_ppm: choose(random, &[50_000, 200_000, 400_000]),
@@ -122,16 +124,17 @@ impl Phase {
         let from = below(random, accounts) as u16;
         let to = below(random, accounts) as u16;
         let amount = 1 + below(random, 99) as u8;
+        let focus = self.focus;
         let seed = random.draw() as u32;
         let rolls_back = chance(random, self.rollbacks_ppm);
         let locks = chance(random, self.locks_ppm);
         let change = match self.kinds.choose(random) {
             Kind::Plain(action) => return action,
-            Kind::Edit => return Action::Edit { seed, alters: false, rolls_back, locks },
-            Kind::Alter => return Action::Edit { seed, alters: true, rolls_back, locks },
+            Kind::Edit => return Action::Edit { seed, focus, alters: false, rolls_back, locks },
+            Kind::Alter => return Action::Edit { seed, focus, alters: true, rolls_back, locks },
             Kind::Touch => return Action::Touch { seed, locks },
-            Kind::Build => return Action::Build { seed, locks },
-            Kind::Versions => return Action::Versions { seed },
+            Kind::Build => return Action::Build { seed, focus, locks },
+            Kind::Trial => return Action::Trial { seed },
             Kind::Aim(fault) => {
                 return Action::Aim {
                     fault,

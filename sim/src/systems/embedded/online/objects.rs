@@ -7,7 +7,26 @@ pub struct Object {
     pub suffix: &'static str,
     pub definition: &'static str,
     pub kind: Kind,
+    /// A write that can violate it, and one that repairs that.
+    pub writes: [Write; 2],
 }
+
+#[derive(Clone, Copy)]
+pub enum Write {
+    Delete(&'static str),
+    /// Inserts the missing keys of a table.
+    Fill(&'static str),
+    Upsert(&'static str),
+    MoveKey(&'static str),
+    MirrorKeys(&'static str),
+    /// Gives `u` of some children the value of an expression.
+    Assign(&'static str),
+    /// Sets `u = k` in all children.
+    Repair,
+}
+
+const OF_DUPLICATES: [Write; 2] = [Write::Assign("k + 1"), Write::Repair];
+const OF_ORPHANS: [Write; 2] = [Write::Delete("parent"), Write::Fill("parent")];
 
 pub enum Kind {
     Index {
@@ -30,7 +49,12 @@ const fn index(
     query: [&'static str; 2],
     key: fn(&Row) -> Option<i64>,
 ) -> Object {
-    Object { suffix, definition, kind: Kind::Index { is_unique: false, query, key } }
+    Object {
+        suffix,
+        definition,
+        writes: [Write::Assign("u"), Write::Fill("child")],
+        kind: Kind::Index { is_unique: false, query, key },
+    }
 }
 
 const fn unique(
@@ -39,7 +63,7 @@ const fn unique(
     query: [&'static str; 2],
     key: fn(&Row) -> Option<i64>,
 ) -> Object {
-    Object { suffix, definition, kind: Kind::Index { is_unique: true, query, key } }
+    Object { suffix, definition, writes: OF_DUPLICATES, kind: Kind::Index { is_unique: true, query, key } }
 }
 
 pub static INDEXES: [Object; 8] = [
@@ -58,16 +82,19 @@ pub static CONSTRAINTS: [Object; 4] = [
     Object {
         suffix: "check",
         definition: "CHECK (u >= 0)",
+        writes: [Write::Assign("-1"), Write::Repair],
         kind: Kind::Constraint { can_validate_later: true, holds: |row, _, _| row.u.is_none_or(|u| u >= 0) },
     },
-    Object { suffix: "foreign", definition: "FOREIGN KEY (k) REFERENCES parent", kind: HAS_PARENT },
+    Object { suffix: "foreign", writes: OF_ORPHANS, definition: "FOREIGN KEY (k) REFERENCES parent", kind: HAS_PARENT },
     Object {
         suffix: "deferred",
+        writes: OF_ORPHANS,
         definition: "FOREIGN KEY (k) REFERENCES parent DEFERRABLE INITIALLY DEFERRED",
         kind: HAS_PARENT,
     },
     Object {
         suffix: "distinct",
+        writes: OF_DUPLICATES,
         definition: "UNIQUE (u) DEFERRABLE INITIALLY DEFERRED",
         kind: Kind::Constraint {
             can_validate_later: false,
@@ -82,6 +109,12 @@ const HAS_PARENT: Kind = Kind::Constraint {
 };
 
 impl Object {
+    /// Half of the numbers give a constraint.
+    pub fn of(number: u8) -> &'static Self {
+        let objects: &[Self] = if number.is_multiple_of(2) { &CONSTRAINTS } else { &INDEXES };
+        &objects[usize::from(number / 2) % objects.len()]
+    }
+
     pub fn name(&self) -> String {
         format!("child_{}", self.suffix)
     }

@@ -4,11 +4,12 @@ use engine::database::Session;
 use engine::sql::{Failure, SqlState};
 use sim_core::machine::Machine;
 
-use super::objects::{CONSTRAINTS, INDEXES, Object};
+use super::objects::{Kind, Object, Write};
 use super::{COLUMNS, Difference, KEYS, Row, define_twice, rows};
 use crate::hardware::draw::{Dice, below};
 use crate::systems::embedded::operation::journal;
 use crate::systems::embedded::run::Store;
+use crate::systems::embedded::schedule::Schedule;
 use crate::systems::store::swarm::choose;
 
 /// Each transaction has so many stamps.
@@ -37,6 +38,7 @@ pub fn is_violation(failure: &Failure) -> bool {
 
 pub struct Statements<'a> {
     machine: &'a Machine,
+    schedule: &'a Schedule,
     session: &'a mut Session<Store>,
     id: u64,
     dice: Dice,
@@ -45,9 +47,15 @@ pub struct Statements<'a> {
 }
 
 impl<'a> Statements<'a> {
-    pub fn new(machine: &'a Machine, session: &'a mut Session<Store>, id: u64, seed: u32) -> Self {
+    pub fn new(
+        machine: &'a Machine,
+        schedule: &'a Schedule,
+        session: &'a mut Session<Store>,
+        id: u64,
+        seed: u32,
+    ) -> Self {
         let dice = Dice::of([seed.into(), 0, 0, 0]);
-        Self { machine, session, id, dice, last_stamp: id * STAMPS, difference: Difference::default() }
+        Self { machine, schedule, session, id, dice, last_stamp: id * STAMPS, difference: Difference::default() }
     }
 
     fn below(&mut self, bound: u64) -> u64 {
@@ -59,26 +67,51 @@ impl<'a> Statements<'a> {
         rows(self.session, sql)
     }
 
-    fn object(&mut self) -> &'static Object {
-        let objects: &[Object] = if self.below(3) == 0 { &CONSTRAINTS } else { &INDEXES };
-        &objects[self.below(objects.len() as u64) as usize]
+    fn object(&mut self, focus: u8) -> &'static Object {
+        Object::of(if self.below(4) == 0 { self.below(256) as u8 } else { focus })
     }
 
-    /// Adds an index or a constraint outside of a transaction, and audits it before writers can repair what it has missed.
-    pub fn build(&mut self, audit: impl FnOnce(&mut Session<Store>) -> Result<(), Failure>) -> Result<(), Failure> {
-        let object = self.object();
-        let is_online = self.below(5) > 0;
-        let result = match self.run(&object.add(is_online)) {
-            Ok(_) => audit(self.session),
+    fn begin(&mut self) -> Result<&'static str, Failure> {
+        let level = choose(&mut self.dice, &["READ COMMITTED", "READ COMMITTED", "REPEATABLE READ", SERIALIZABLE]);
+        self.run(&format!("BEGIN ISOLATION LEVEL {level}")).map(|_| level)
+    }
+
+    /// Adds an index or a constraint, and audits it before writers can repair what it has missed. Mostly drops it again.
+    pub fn build(
+        &mut self,
+        focus: u8,
+        audit: impl FnOnce(&mut Session<Store>) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let object = self.object(focus);
+        let is_index = matches!(object.kind, Kind::Index { .. });
+        let is_online = self.below(10) < if is_index { 7 } else { 4 };
+        let result =
+            if is_online { self.run(&object.add(true)).map(drop) } else { self.add_in_transaction(object, is_index) };
+        match &result {
+            Ok(()) => audit(self.session)?,
             // Another thread has dropped the constraint before its validation.
-            Err(failure) if is_online && failure.is(SqlState::UNDEFINED_OBJECT) => return Ok(()),
-            Err(failure) if is_violation(&failure) => Err(failure),
-            Err(failure) => return Err(failure),
-        };
-        if result.as_ref().err().is_none_or(is_violation) && self.below(6) > 0 {
+            Err(failure) if is_online && !is_index && failure.is(SqlState::UNDEFINED_OBJECT) => return Ok(()),
+            // The object is there, but not valid.
+            Err(failure) if is_online && is_violation(failure) => {}
+            Err(_) => return result,
+        }
+        if self.below(8) > 0 {
             self.run(&object.remove())?;
         }
         result
+    }
+
+    fn add_in_transaction(&mut self, object: &Object, is_index: bool) -> Result<(), Failure> {
+        self.begin()?;
+        if is_index && self.below(2) == 0 {
+            let [wrong, right] = ["x + 100", "2 * x"].map(define_twice);
+            self.run(&format!("{wrong}; {}; {right}; REINDEX TABLE child", object.add(false)))?;
+        } else {
+            self.run(&object.add(false))?;
+            self.schedule.delay();
+        }
+        self.schedule.begin_commit();
+        self.run("COMMIT").map(drop)
     }
 
     /// A single statement, which takes no locks while nobody else has any.
@@ -88,43 +121,41 @@ impl<'a> Statements<'a> {
     }
 
     /// Runs a transaction, and leaves it open.
-    pub fn edit(mut self, alters: bool) -> Result<Difference, Failure> {
-        let level = choose(&mut self.dice, &["READ COMMITTED", "READ COMMITTED", "REPEATABLE READ", SERIALIZABLE]);
-        self.run(&format!("BEGIN ISOLATION LEVEL {level}"))?;
+    pub fn edit(mut self, focus: u8, alters: bool) -> Result<Difference, Failure> {
+        let level = self.begin()?;
         for _ in 0..choose(&mut self.dice, &[1, 1, 1, 2, 4]) {
             if self.below(5) > 0 {
-                self.statement(alters, level)?;
+                self.statement(focus, alters, level)?;
                 continue;
             }
             let (added, removed) = (self.difference.added.len(), self.difference.removed.len());
             self.run("SAVEPOINT s")?;
-            self.statement(alters, level)
+            self.statement(focus, alters, level)
                 .or_else(|failure| if is_violation(&failure) { Ok(()) } else { Err(failure) })?;
             self.run("ROLLBACK TO s")?;
             self.difference.added.truncate(added);
             self.difference.removed.truncate(removed);
         }
+        if self.below(4) == 0 {
+            self.schedule.delay();
+        }
         self.run(&journal(self.id))?;
         Ok(self.difference)
     }
 
-    fn statement(&mut self, alters: bool, level: &str) -> Result<(), Failure> {
+    fn statement(&mut self, focus: u8, alters: bool, level: &str) -> Result<(), Failure> {
         if !alters {
-            return self.write();
+            return self.write(focus);
         }
         let sql = match self.below(10) {
             // Only at this level is it known which rows TRUNCATE removes.
             0..5 if level == SERIALIZABLE => {
                 self.remove(&format!("SELECT {COLUMNS} FROM child; TRUNCATE child"))?;
-                return self.write();
+                return self.write(focus);
             }
-            0..2 => return self.write(),
-            2 => self.object().add(false),
-            3..5 => self.object().remove(),
-            5 => {
-                let [wrong, right] = ["x + 100", "2 * x"].map(define_twice);
-                format!("{wrong}; {}; UPDATE child SET v = v; {right}; REINDEX TABLE child", self.object().add(false))
-            }
+            0..2 => return self.write(focus),
+            2 => self.object(focus).add(false),
+            3..5 => self.object(focus).remove(),
             _ => choose(&mut self.dice, &REWRITES).to_owned(),
         };
         self.run(&sql).map(drop)
@@ -135,30 +166,45 @@ impl<'a> Statements<'a> {
         format!("{comparison} {}", self.below(KEYS))
     }
 
-    /// Most writes restore `u = k` and all keys, so that a new constraint has a chance.
-    fn write(&mut self) -> Result<(), Failure> {
+    fn draw_write(&mut self, focus: u8) -> Write {
+        let table = if self.below(4) == 0 { "parent" } else { "child" };
+        let [violation, repair] = Object::of(focus).writes;
+        match self.below(24) {
+            0..5 => violation,
+            5..12 => repair,
+            12..14 => Write::Delete(table),
+            14..18 => Write::Fill(table),
+            18 => Write::Upsert(table),
+            19 => Write::MoveKey(table),
+            20 => Write::MirrorKeys(table),
+            _ => Write::Assign(choose(&mut self.dice, &["u", "NULL", "k + 10", "k + 20"])),
+        }
+    }
+
+    fn write(&mut self, focus: u8) -> Result<(), Failure> {
         self.last_stamp += KEYS;
         let stamp = self.last_stamp;
-        let table = if self.below(4) == 0 { "parent" } else { "child" };
         let filter = self.filter();
         let key = self.below(KEYS);
         let renew = format!("v = (t.v + 1) % 4, replaced = t.stamp, stamp = {stamp} + t.k");
-        let update = |set: &str, filter: &str| format!("UPDATE {table} AS t SET {set}, {renew} WHERE {filter}");
-        let insert = |first: u64, last: u64, action: &str| {
+        let update =
+            |table: &str, set: &str, filter: &str| format!("UPDATE {table} AS t SET {set}, {renew} WHERE {filter}");
+        let insert = |table: &str, first: u64, last: u64, action: &str| {
             format!(
                 "INSERT INTO {table} AS t (k, u, v, stamp) SELECT i, i, i % 4, {stamp} + i \
                 FROM generate_series({first}, {last}) AS g(i) ON CONFLICT (k) DO {action}"
             )
         };
-        let sql = match self.below(20) {
-            0..3 => return self.remove(&format!("DELETE FROM {table} WHERE {filter} RETURNING {COLUMNS}")),
-            3..8 => insert(0, KEYS - 1, "NOTHING"),
-            8..10 => insert(key, key, &format!("UPDATE SET u = excluded.u, {renew}")),
-            10..12 => update("u = k", "u IS DISTINCT FROM k"),
-            12..14 => update(choose(&mut self.dice, &["u = NULL", "u = -1", "u = k + 1", "u = 2"]), &filter),
-            14 => update(&format!("k = {key}, u = {key}"), &filter),
-            15 => update(&format!("k = {0} - k, u = {0} - k", KEYS - 1), "true"),
-            _ => update(choose(&mut self.dice, &["u = u", "u = k + 10", "u = k + 20"]), &filter),
+        let sql = match self.draw_write(focus) {
+            Write::Delete(table) => {
+                return self.remove(&format!("DELETE FROM {table} WHERE {filter} RETURNING {COLUMNS}"));
+            }
+            Write::Fill(table) => insert(table, 0, KEYS - 1, "NOTHING"),
+            Write::Upsert(table) => insert(table, key, key, &format!("UPDATE SET u = excluded.u, {renew}")),
+            Write::MoveKey(table) => update(table, &format!("k = {key}, u = {key}"), &filter),
+            Write::MirrorKeys(table) => update(table, &format!("k = {0} - k, u = {0} - k", KEYS - 1), "true"),
+            Write::Assign(value) => update("child", &format!("u = {value}"), &filter),
+            Write::Repair => update("child", "u = k", "u IS DISTINCT FROM k"),
         };
         let written = self.run(&format!("{sql} RETURNING {COLUMNS}"))?;
         self.difference.removed.extend(written.iter().filter_map(|row| row.replaced));

@@ -9,7 +9,7 @@ use crate::systems::embedded::audit::{self, BEGIN, COMMIT};
 use crate::systems::embedded::ledger::{CHECKERS, Ids, Snapshot, broken, check_repeated};
 use crate::systems::embedded::online::{Statements, is_violation};
 use crate::systems::embedded::operation::{self, Action, Change, NUMBER};
-use crate::systems::embedded::{counter, versions};
+use crate::systems::embedded::{counter, trial};
 
 fn set_locking(session: &mut Session<Store>, locks: bool) -> Result<(), Failure> {
     session.execute(if locks { "SET implicit_locks = on" } else { "SET implicit_locks = off" }).map(drop)
@@ -50,25 +50,26 @@ impl Run {
                 self.change(session, id, change, if serializable { "SERIALIZABLE" } else { weaker })?;
                 self.end(session, rolls_back)
             }),
-            Action::Edit { seed, alters, rolls_back, locks } => self.write(id, action, || {
+            Action::Edit { seed, focus, alters, rolls_back, locks } => self.write(id, action, || {
                 set_locking(session, locks)?;
-                let difference = Statements::new(&self.machine, session, id, seed).edit(alters)?;
+                let difference =
+                    Statements::new(&self.machine, &self.schedule, session, id, seed).edit(focus, alters)?;
                 self.ledger.borrow_mut().differences.insert(id, difference);
                 self.end(session, rolls_back)
             }),
             Action::Touch { seed, locks } => self.write(id, action, || {
                 set_locking(session, locks)?;
-                Statements::new(&self.machine, session, id, seed).touch()
+                Statements::new(&self.machine, &self.schedule, session, id, seed).touch()
             }),
-            Action::Build { seed, locks } => self.write(id, action, || {
+            Action::Build { seed, focus, locks } => self.write(id, action, || {
                 set_locking(session, locks)?;
                 let audit =
                     |session: &mut Session<Store>| self.audit(session).and_then(|_| set_locking(session, locks));
-                Statements::new(&self.machine, session, id, seed).build(audit)
+                Statements::new(&self.machine, &self.schedule, session, id, seed).build(focus, audit)
             }),
-            Action::Versions { seed } => {
-                if let Err(error) = versions::run(seed) {
-                    self.report(broken("versions", "wrong-answer", format!("{error:#}")));
+            Action::Trial { seed } => {
+                if let Err(error) = trial::run(seed) {
+                    self.report(broken("trials", "wrong-answer", format!("{error:#}")));
                 }
                 scenarios::knobs::apply(&self.knobs.borrow());
                 self.ending_of(Ok(()))

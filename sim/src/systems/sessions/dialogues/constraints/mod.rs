@@ -15,6 +15,9 @@ use crate::systems::sessions::scene::Scene;
 
 const TRANSACTIONS_PER_STEP: usize = 3;
 
+/// How many statements are drawn at most to find a repair.
+const TRIES: usize = 40;
+
 struct Dialogue<'s> {
     scene: &'s mut Scene,
     client: Client,
@@ -104,11 +107,13 @@ impl Dialogue<'_> {
         Ok(answer.is_ok())
     }
 
-    /// Prefers statements that succeed and change rows.
+    /// Prefers statements that succeed and change rows, and even more those that leave a deferred violation.
     fn statement(&mut self, model: &Model) -> Statement {
         loop {
             let statement = self.generator.statement(self.scene, model);
-            if statement.errors.is_empty() && checksum(&statement.after) != checksum(model) || self.scene.one_in(3) {
+            let has_effect = statement.errors.is_empty() && checksum(&statement.after) != checksum(model);
+            let defers = has_effect && statement.after.pending() > model.pending();
+            if defers || self.scene.one_in(if has_effect { 2 } else { 6 }) {
                 return statement;
             }
         }
@@ -119,7 +124,7 @@ impl Dialogue<'_> {
         let level = self.scene.choose(&["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]);
         self.expect_rows(&format!("BEGIN ISOLATION LEVEL {level}; SAVEPOINT s"), Vec::new())?;
         let (mut model, mut saved) = (committed.clone(), committed.clone());
-        for _ in 0..=self.scene.below(8) {
+        for _ in 0..=self.scene.below(5) {
             let Statement { mut sql, after, errors, possible_errors } = self.statement(&model);
             if !errors.is_empty() || self.scene.one_in(5) {
                 sql.insert_str(0, "SAVEPOINT s; ");
@@ -135,9 +140,28 @@ impl Dialogue<'_> {
                 model.clone_from(&saved);
             }
         }
+        let mut model = self.repair(model)?;
         let commits = self.attempt("COMMIT", &model.all_violations(), &Violations::new())?;
         model.defer_all(None);
         Ok(commits.then_some(model))
+    }
+
+    /// Repairs all deferred violations, or all but one. A commit that overlooks one of several would still fail.
+    fn repair(&mut self, mut model: Model) -> Result<Model, Wrong> {
+        let left = usize::from(!self.scene.one_in(3));
+        while model.pending() > left {
+            let pending = model.pending();
+            let mut drawn = (0..TRIES).map(|_| self.generator.statement(self.scene, &model));
+            let repairs = |one: &Statement| {
+                one.errors.is_empty()
+                    && one.possible_errors.is_empty()
+                    && (left..pending).contains(&one.after.pending())
+            };
+            let Some(Statement { sql, after, .. }) = drawn.find(repairs) else { break };
+            self.expect_rows(&sql, Vec::new())?;
+            model = after;
+        }
+        Ok(model)
     }
 
     /// Reads the tables that have changed, and sometimes others, by the index of any column.

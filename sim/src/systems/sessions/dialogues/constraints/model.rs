@@ -71,30 +71,38 @@ impl Model {
     }
 
     pub fn all_violations(&self) -> Violations {
-        self.violations(|_| true)
+        self.violations(|_| true).collect()
+    }
+
+    /// How many values violate a constraint. A duplicate counts once.
+    pub fn pending(&self) -> usize {
+        self.violations(|_| true).count()
     }
 
     pub fn immediate_violations(&self) -> Violations {
         self.violations(|&Constraint { timing, is_deferred, .. }| {
             timing == Timing::NotDeferrable || !is_deferred.or(self.defers_all).unwrap_or(timing == Timing::Deferred)
         })
+        .collect()
     }
 
     fn values(&self, table: usize, column: usize) -> impl Iterator<Item = i64> {
         self.tables[table].iter().filter_map(move |row| row[column])
     }
 
-    fn violations(&self, is_due: impl Fn(&Constraint) -> bool) -> Violations {
+    fn violations(&self, is_due: impl Fn(&Constraint) -> bool) -> impl Iterator<Item = &'static str> {
         let keys = (0..self.tables.len()).map(|table| (table, K, Rule::Unique));
-        let due = self.constraints.iter().filter(|own| is_due(own)).map(|own| (own.table, own.column, own.rule));
-        let count = |table, column, value| self.values(table, column).filter(|&other| other == value).count();
-        let violation = |(table, column, rule)| {
-            self.values(table, column).find_map(|value| match rule {
-                Rule::Unique => (count(table, column, value) > 1).then_some(UNIQUE_VIOLATION),
-                Rule::Foreign { parent, .. } => (count(parent, K, value) == 0).then_some(FOREIGN_KEY_VIOLATION),
+        let due = self.constraints.iter().filter(move |own| is_due(own)).map(|own| (own.table, own.column, own.rule));
+        keys.chain(due).flat_map(move |(table, column, rule)| {
+            self.values(table, column).enumerate().filter_map(move |(place, value)| match rule {
+                Rule::Unique => {
+                    self.values(table, column).take(place).any(|other| other == value).then_some(UNIQUE_VIOLATION)
+                }
+                Rule::Foreign { parent, .. } => {
+                    self.values(parent, K).all(|key| key != value).then_some(FOREIGN_KEY_VIOLATION)
+                }
             })
-        };
-        keys.chain(due).filter_map(violation).collect()
+        })
     }
 
     /// Applies the changes of a statement, and the actions that follow. Returns the violations that the result does not show.
@@ -105,7 +113,8 @@ impl Model {
         for &(table, _, new) in &changes {
             self.tables[table].extend(new);
         }
-        let mut violations = self.violations(|own| own.rule == Rule::Unique && own.timing == Timing::NotDeferrable);
+        let mut violations: Violations =
+            self.violations(|own| own.rule == Rule::Unique && own.timing == Timing::NotDeferrable).collect();
         let mut restricted = Vec::new();
         while !changes.is_empty() {
             let of_parents = std::mem::take(&mut changes);

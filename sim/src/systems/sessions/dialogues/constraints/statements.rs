@@ -43,7 +43,7 @@ impl Generator {
         let actions = [Action::None, Action::None, Action::Restrict, Action::Cascade, Action::Cascade, Action::SetNull];
         Self {
             values: 3 + scene.below(3),
-            timings: [(); 2].map(|()| scene.choose(&timings)),
+            timings: if scene.one_in(3) { [Timing::Deferred; 2] } else { [(); 2].map(|()| scene.choose(&timings)) },
             actions: [(); 3].map(|()| scene.choose(&actions)),
             has_triggers,
             last_name: 0,

@@ -66,7 +66,7 @@ const FIXED: [(Step, usize); 3] =
 const FIXED_ON_NODE: [(Step, usize); 3] = [(Step::ContinueStage, 24), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
 const VARIED: [(Step, usize); 15] = [
     (Step::Access(Access::Spill), 6),
-    (Step::Access(Access::Read), 3),
+    (Step::Access(Access::Read), 6),
     (Step::Access(Access::Save), 4),
     (Step::Access(Access::RollBack), 8),
     (Step::Access(Access::Advance), 3),
