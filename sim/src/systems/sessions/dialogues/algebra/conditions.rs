@@ -81,6 +81,15 @@ impl Generator<'_> {
         binary(if self.scene.one_in(12) { SAME } else { EQUAL }, a, b)
     }
 
+    /// Ties the rows of `alias` to an outer row.
+    pub fn correlation(&mut self, scope: &[Alias], alias: Alias) -> Expression {
+        let outer = self.scene.choose(scope);
+        if self.scene.one_in(2) {
+            return self.equality(alias, outer);
+        }
+        binary(self.scene.choose(&COMPARISONS), self.column_of(alias), self.column_of(outer))
+    }
+
     /// A condition that is mostly about `alias`.
     pub fn condition(&mut self, scope: &[Alias], alias: Alias) -> Expression {
         let first = self.predicate(scope, alias);

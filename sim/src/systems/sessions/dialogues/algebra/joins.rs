@@ -58,6 +58,7 @@ impl Join {
                     }
                 }
             }
+            bindings.note_effect(self.alias, result.len() > before);
             if self.keeps_left && result.len() == before {
                 result.push(pair(rows, NULLS));
             }

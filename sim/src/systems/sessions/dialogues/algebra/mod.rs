@@ -24,18 +24,26 @@ mod windows;
 
 use std::rc::Rc;
 
+use engine::Database;
+use engine::database::DatabaseOptions;
+use engine::storage::Engine;
 use engine_postgres::message::{Bind, Frontend};
 
 use self::domain::{Domain, INT4};
-use self::statements::Statement;
+use self::statements::{Root, Statement};
 use self::tables::DOCUMENTS;
 use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
+use scenarios::streams::stream;
+use crate::hardware::disk::{DiskOptions, SimDisk};
+use crate::orrery::{NodeDisk, encryption};
 use crate::systems::sessions::client::{Client, bind, execute, parse};
 use crate::systems::sessions::said::Wrong;
-use crate::systems::sessions::scene::Scene;
+use crate::systems::sessions::scene::{Scene, Store};
 
-const STATEMENTS_PER_STEP: usize = 10;
+const STATEMENTS_PER_STEP: usize = 8;
+/// The model is much cheaper than the database, so it picks the trees that are worth running.
+const DRAWS_PER_STATEMENT: usize = 8;
 const RUNS_PER_STATEMENT: usize = 3;
 
 const WRITER: usize = 0;
@@ -56,6 +64,32 @@ struct Dialogue<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    match scene.below(12) {
+        0 => converse(scene, steps),
+        1 => {
+            scene.start_node();
+            converse(scene, steps)
+        }
+        // The scenario's store with its tiny buffers, and the step checks, would take half of the time.
+        _ => tuning::with_knobs(&[("check.skip", 1)], || {
+            scene.database = plain_database(scene.choose(&[0, 1 << 16, 1 << 20]));
+            scene.maintenance_ppm = 0;
+            converse(scene, steps)
+        }),
+    }
+}
+
+/// An empty database with a disk for temporary files.
+fn plain_database(result_cache_bytes: usize) -> Database<Store> {
+    let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
+    let files = encryption::unlock(&disk, false, 0).expect("the disk has no faults");
+    let store = Store::open(NodeDisk::Direct(files), "data", Engine::BitCask).expect("so a store opens");
+    let database = Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
+    database.cache_results(result_cache_bytes);
+    database
+}
+
+fn converse(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     scene.database.allow_workers(Box::new(tuning::OneWorker));
     let mut connect = || {
         // Both share one thread, so neither may wait for the other.
@@ -74,32 +108,55 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 }
 
 impl Dialogue<'_> {
+    fn evaluate(&self, number: usize, statement: &Statement, parameters: Row) -> Option<Evaluation> {
+        let tables = self.sessions[number].transaction.as_ref().unwrap_or(&self.committed);
+        Evaluation::of(&statement.tree, tables, parameters)
+    }
+
+    fn draw_parameters(&mut self) -> Row {
+        std::array::from_fn(|_| tables::value(self.scene, 6))
+    }
+
     fn try_statement(&mut self) -> Result<(), Wrong> {
-        let statement = Generator::new(self.scene, self.domain, &self.committed).statement();
+        let root = Root::draw(self.scene);
+        for _ in 0..DRAWS_PER_STATEMENT {
+            let statement = Generator::new(self.scene, self.domain, &self.committed).statement(root);
+            let parameters = self.draw_parameters();
+            let Some(expected) = self.evaluate(WRITER, &statement, parameters) else { continue };
+            // Empty inputs have their own shortcuts, and wrong rows can also appear from nothing.
+            if !expected.is_dull || self.scene.one_in(6) {
+                return self.run_repeatedly(&statement, expected);
+            }
+        }
+        Ok(())
+    }
+
+    fn run_repeatedly(&mut self, statement: &Statement, mut expected: Evaluation) -> Result<(), Wrong> {
         for session in &mut self.sessions {
             session.has_prepared = false;
         }
-        let mut parameters = [None; 3];
-        for run in 0..RUNS_PER_STATEMENT {
-            // With the same parameters, the result cache may answer. That is of interest only after a change.
-            let has_changed = run > 0 && self.scene.one_in(6);
-            if has_changed {
-                self.change()?;
-            } else {
-                parameters = std::array::from_fn(|_| tables::value(self.scene, 6));
+        self.run(WRITER, statement, &expected)?;
+        if expected.is_dull {
+            return Ok(());
+        }
+        for _ in 1..RUNS_PER_STATEMENT {
+            if self.scene.one_in(3) {
+                self.sessions[WRITER].client.set_up(&tuning::settings(self.scene))?;
             }
-            let number = if has_changed && !statement.writes && self.scene.one_in(3) { READER } else { WRITER };
-            let session = &mut self.sessions[number];
-            let tables = session.transaction.as_ref().unwrap_or(&self.committed);
-            let Some(expected) = Evaluation::of(&statement.tree, tables, parameters) else { break };
-            // An empty result or an error hides most mistakes of the operators below.
-            if run == 0 && (expected.rows.is_empty() || expected.has_surplus_row) && !self.scene.one_in(4) {
-                break;
+            // Even parameters that the statement does not read keep the result cache from answering.
+            expected.parameters = self.draw_parameters();
+            if statement.tree.sql.contains('$') {
+                let Some(other) = self.evaluate(WRITER, statement, expected.parameters) else { return Ok(()) };
+                expected = other;
             }
-            if run > 0 && !has_changed && self.scene.one_in(2) {
-                session.client.set_up(&tuning::settings(self.scene))?;
+            self.run(WRITER, statement, &expected)?;
+        }
+        while self.scene.one_in(4) {
+            self.change()?;
+            let number = if !statement.writes && self.scene.one_in(3) { READER } else { WRITER };
+            if let Some(changed) = self.evaluate(number, statement, expected.parameters) {
+                self.run(number, statement, &changed)?;
             }
-            self.run(number, &statement, parameters, expected)?;
         }
         Ok(())
     }
@@ -138,8 +195,7 @@ impl Dialogue<'_> {
         &mut self,
         number: usize,
         statement: &Statement,
-        parameters: Row,
-        expected: Evaluation,
+        expected: &Evaluation,
     ) -> Result<(), Wrong> {
         let Session { client, transaction, has_prepared } = &mut self.sessions[number];
         let sql = &statement.tree.sql;
@@ -150,7 +206,7 @@ impl Dialogue<'_> {
             messages.push(parse("tree", sql, &[a, b, c, INT4.1]));
         }
         let trigger = expected.draw_trigger(self.scene);
-        let texts = parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
+        let texts = expected.parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
         let params = texts.map(|text| text.map(Into::into)).collect();
         messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
 
@@ -160,9 +216,9 @@ impl Dialogue<'_> {
             client.set_up(if transaction.is_some() { "SAVEPOINT run" } else { "BEGIN" })?;
         }
         let knobs = tuning::knobs(self.scene);
-        let expected = sorted(expected.rows);
+        let expected = &expected.rows;
         let is_right = match outcome(&tuning::with_knobs(&knobs, || client.ask(&messages))) {
-            Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == expected,
+            Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == *expected,
             Err(state) => errors.contains(&state.as_str()),
         };
         client.check(is_right, || format!("{expected:?} from {sql} with the knobs {knobs:?}"))?;

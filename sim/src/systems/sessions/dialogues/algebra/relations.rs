@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::conditions::{AND, LESS, always};
 use super::expressions::{ADD, binary, list};
 use super::tables::DOCUMENTS;
-use super::tree::{Alias, Generator, Node, Relation, column, within};
+use super::tree::{Alias, Generator, Node, PARAMETERS, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::Row;
+use crate::systems::sessions::scene::Scene;
 
 /// With how often the result has a row, by how often each side has it.
 type SetOperation = (&'static str, fn(usize, usize) -> usize);
@@ -19,6 +20,28 @@ const SET_OPERATIONS: [SetOperation; 6] = [
     ("EXCEPT", |_, b| usize::from(b == 0)),
     ("EXCEPT ALL", usize::saturating_sub),
 ];
+
+/// Draws a query with a certain operator at its root.
+pub type Operator = fn(&mut Generator<'_>, &[Alias]) -> Relation;
+
+pub fn draw_operator(scene: &mut Scene, has_outer_row: bool) -> Operator {
+    // The last ones keep results from one outer row to the next.
+    match scene.below(if has_outer_row { 64 } else { 44 }) {
+        0..11 => |generator, scope| generator.joins(scope),
+        11..17 => |generator, scope| generator.group(scope),
+        17..21 => |generator, scope| generator.set_operation(scope),
+        21..25 => |generator, scope| generator.window(scope),
+        25..29 => |generator, scope| generator.limit(scope),
+        29 => |generator, scope| generator.limit_with_ties(scope),
+        30 => |generator, scope| generator.distinct_on(scope),
+        31..35 => |generator, scope| generator.select(scope),
+        35 | 44 => |generator, scope| generator.detour(scope),
+        36..39 => |generator, scope| generator.semijoin(scope),
+        39 | 40 | 45..47 => |generator, scope| generator.select_subquery(scope),
+        41 | 47..54 => |generator, scope| generator.recursive(scope),
+        _ => |generator, scope| generator.with(scope),
+    }
+}
 
 pub fn projected(items: Node<Row>, alias: Alias, input: Relation) -> Relation {
     Relation::new(format!("SELECT {} FROM {}", items.sql, input.sql), move |bindings| {
@@ -33,27 +56,16 @@ impl Generator<'_> {
             return self.select(scope);
         }
         self.operators_left -= 1;
-        match self.scene.below(48) {
-            0..11 => self.joins(scope),
-            11..17 => self.group(scope),
-            17..20 => self.set_operation(scope),
-            20..23 => self.window(scope),
-            23..27 => self.limit(scope),
-            27 => self.limit_with_ties(scope),
-            28 => self.distinct_on(scope),
-            29..32 => self.with(scope),
-            32..34 => self.recursive(scope),
-            34..37 => self.semijoin(scope),
-            37 => self.select_subquery(scope),
-            38..43 if scope.len() < 2 => self.repetition(scope),
-            43 => self.detour(scope),
-            _ => self.select(scope),
-        }
+        draw_operator(self.scene, scope.iter().any(|&alias| alias != PARAMETERS))(self, scope)
     }
 
     /// A query as an item of FROM.
     pub fn derived(&mut self, scope: &[Alias]) -> (Alias, Relation) {
         let query = self.relation(scope);
+        self.aliased(&query)
+    }
+
+    pub fn aliased(&mut self, query: &Relation) -> (Alias, Relation) {
         let alias = self.alias();
         (alias, query.spelled(format!("({}) s{alias} (a, b, c)", query.sql)))
     }
@@ -72,7 +84,10 @@ impl Generator<'_> {
         if !self.common.is_empty() && !self.scene.one_in(4) {
             let alias = self.alias();
             let name = self.scene.choose(&self.common);
-            return (alias, Relation::new(format!("w{name} s{alias}"), move |bindings| bindings.common[&name].clone()));
+            return (alias, Relation::new(format!("w{name} s{alias}"), move |bindings| {
+bindings.note_effect(name, true);
+bindings.common[&name].clone()
+}));
         }
         if self.scene.one_in(20) {
             let alias = self.alias();
@@ -89,10 +104,9 @@ impl Generator<'_> {
         let (alias, input) = self.source(scope);
         let mut conjuncts = Vec::new();
         if !scope.is_empty() && self.scene.one_in(3) {
-            let outer = self.scene.choose(scope);
-            conjuncts.push(self.equality(alias, outer));
+            conjuncts.push(self.correlation(scope, alias));
         }
-        for _ in 0..self.scene.choose(&[0, 0, 0, 0, 0, 1, 1, 2]) {
+        for _ in 0..self.scene.choose(&[0, 0, 0, 0, 0, 0, 1, 1, 2]) {
             let own = self.column_of(alias);
             conjuncts.push(self.key_range(scope, own));
         }
@@ -117,6 +131,7 @@ impl Generator<'_> {
         // With fewer different columns, the sides have more rows in common.
         let (items, places): (&str, [usize; 3]) =
             self.scene.choose(&[("*", [0, 1, 2]), ("b, c, b", [1, 2, 1]), ("c, c, c", [2; 3])]);
+        let part = self.alias();
         let sides = [(); 2].map(|()| self.filtered(scope).1);
         let sql = format!("SELECT {items} FROM {} {name} SELECT {items} FROM {}", sides[0].sql, sides[1].sql);
         Relation::new(sql, move |bindings| {
@@ -126,13 +141,19 @@ impl Generator<'_> {
                     counts.entry(places.map(|place| row[place])).or_default()[side] += 1;
                 }
             }
+            bindings.note_effect(part, counts.values().any(|&[left, right]| left > 1 && right > 1));
             counts.into_iter().flat_map(|(row, [left, right])| vec![row; count(left, right)]).collect()
         })
     }
 
     fn with(&mut self, scope: &[Alias]) -> Relation {
         let name = self.alias();
-        let query = self.relation(scope);
+        let query = if !scope.is_empty() && self.scene.one_in(2) {
+            let (alias, input) = self.source(&[]);
+            input.filtered(alias, vec![self.correlation(scope, alias)]).within("SELECT * FROM @")
+        } else {
+            self.relation(scope)
+        };
         let mode = self.scene.choose(&["", "MATERIALIZED", "NOT MATERIALIZED"]);
         let definition = query.spelled(format!("WITH w{name} (a, b, c) AS {mode} ({})", query.sql));
         self.readers(scope, name, definition)
@@ -154,7 +175,11 @@ impl Generator<'_> {
         let items = [self.on_integers(ADD, &column(name, 0), &step), self.operand(&inner), self.number(&inner, edge)];
         let items = list(items.map(|item| item.within(&cast)));
         let on = self.equality(name, edge);
-        let further = if self.scene.one_in(2) { self.condition(&inner, edge) } else { always() };
+        let further = match self.scene.below(3) {
+0 if !scope.is_empty() => self.correlation(scope, edge),
+1 => self.condition(&inner, edge),
+_ => always(),
+};
         let filter = binary(AND, binary(LESS, column(name, 0), self.constant(Some(2))), further);
         let sides = self.scene.choose(&["# JOIN @", "@ JOIN #"]).replace('#', &format!("w{name} s{name}"));
         let sql = format!(
@@ -174,7 +199,10 @@ impl Generator<'_> {
                     round.retain(|row| seen.insert(*row));
                 }
                 let edges = edges.rows(bindings);
-                round.iter().flatten().for_each(|&value| bindings.limit(value));
+                for &value in round.as_flattened() {
+bindings.limit(value);
+}
+bindings.note_effect(edge, !result.is_empty() && !round.is_empty());
                 if round.is_empty() || !bindings.spend(round.len() * edges.len()) {
                     return result;
                 }
@@ -199,14 +227,15 @@ impl Generator<'_> {
             1 => self.set_operation(scope),
             2 => self.limit(scope),
             3 => self.semijoin(scope),
-            4 => self.select_subquery(scope),
-            5 => self.repetition(scope),
+            4 | 7 => self.select_subquery(scope),
+            5 => self.repetition(scope, |generator, scope| generator.relation(scope)),
             6 => self.with(scope).within("SELECT * FROM (@) n (a, b, c)"),
             _ => self.select(scope),
         };
         self.common.pop();
         Relation::new(format!("{} {}", definition.sql, body.sql), move |bindings| {
             let rows = definition.rows(bindings);
+            bindings.note_effect(name, false);
             bindings.common.insert(name, rows);
             body.rows(bindings)
         })

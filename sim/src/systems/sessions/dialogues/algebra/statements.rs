@@ -2,10 +2,11 @@
 
 use super::expressions::{ADD, binary, list};
 use super::order::Order;
-use super::relations::projected;
+use super::relations::{Operator, draw_operator, projected};
 use super::tables::{DOCUMENTS, UNCONSTRAINED};
 use super::tree::{Alias, Generator, Node, PARAMETERS, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::Row;
+use crate::systems::sessions::scene::Scene;
 
 pub struct Statement {
     pub tree: Relation,
@@ -13,18 +14,40 @@ pub struct Statement {
     pub writes: bool,
 }
 
-impl Generator<'_> {
-    pub fn statement(&mut self) -> Statement {
-        let scope: &[Alias] = if self.scene.one_in(3) { &[PARAMETERS] } else { &[] };
-        let mut order = Order(Vec::new());
-        if self.scene.one_in(14) {
-            return Statement { tree: self.write(scope), order, writes: true };
+/// The root of a statement. It stays while dull trees are drawn again, so that demanding operators keep their share.
+#[derive(Clone, Copy)]
+pub enum Root {
+    Query(Operator),
+    Repetition(Operator),
+    Write,
+}
+
+impl Root {
+    pub fn draw(scene: &mut Scene) -> Self {
+        match scene.below(16) {
+            0 => Self::Write,
+            1..5 => Self::Repetition(draw_operator(scene, true)),
+            _ => Self::Query(draw_operator(scene, false)),
         }
-        let (alias, input) = self.derived(scope);
-        let mut tree = input.within(&format!("SELECT {} FROM @", self.integers(alias).sql));
-        if self.scene.one_in(3) {
+    }
+}
+
+impl Generator<'_> {
+    pub fn statement(&mut self, root: Root) -> Statement {
+        let scope: &[Alias] = if self.scene.one_in(4) { &[PARAMETERS] } else { &[] };
+        let mut order = Order(Vec::new());
+        let mut tree = match root {
+            Root::Query(operator) => operator(self, scope),
+            Root::Repetition(operator) => self.repetition(scope, operator),
+            Root::Write => return Statement { tree: self.write(scope), order, writes: true },
+        };
+        let (alias, input) = self.aliased(&tree);
+        let decoded = input.within(&format!("SELECT {} FROM @", self.integers(alias).sql));
+        if self.scene.one_in(4) {
             order = Order::total(self.scene).prefix(1 + self.scene.below(3));
-            tree = tree.within(&format!("@ ORDER BY {}", order.sql(alias)));
+            tree = decoded.within(&format!("@ ORDER BY {}", order.sql(alias)));
+        } else if self.domain.decode != "@" {
+            tree = decoded;
         }
         Statement { tree, order, writes: false }
     }

@@ -3,7 +3,7 @@
 use super::conditions::{AND, COMPARISONS, EQUAL, UNEQUAL, always, and, or};
 use super::expressions::{binary, list};
 use super::order::Order;
-use super::relations::projected;
+use super::relations::{Operator, projected};
 use super::tables::SMALLEST;
 use super::tree::{Alias, Expression, Generator, Relation, column, within};
 
@@ -87,12 +87,14 @@ impl Generator<'_> {
     }
 
     /// Any query, for each of a few rows. The result shows all that one run has wrongly kept from another.
-    pub fn repetition(&mut self, scope: &[Alias]) -> Relation {
+    pub fn repetition(&mut self, scope: &[Alias], operator: Operator) -> Relation {
         let (outer, few) = self.table(SMALLEST);
-        self.operators_left += 1;
-        let (alias, query) = self.derived(&within(scope, outer));
+        let query = operator(self, &within(scope, outer));
+        let (alias, query) = self.aliased(&query);
         Relation::new(format!("SELECT s{alias}.* FROM {}, LATERAL {}", few.sql, query.sql), move |bindings| {
-            few.rows(bindings).into_iter().flat_map(|row| query.rows(bindings.bind(outer, row))).collect()
+            let runs: Vec<_> = few.rows(bindings).into_iter().map(|row| query.rows(bindings.bind(outer, row))).collect();
+bindings.note_effect(outer, runs.iter().any(|run| *run != runs[0]));
+runs.concat()
         })
     }
 }

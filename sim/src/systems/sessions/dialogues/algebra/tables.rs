@@ -5,7 +5,7 @@ use crate::systems::sessions::dialogues::rows::{Row, Value};
 use crate::systems::sessions::scene::Scene;
 
 /// The least and the most rows with which each table begins.
-const SIZES: [(usize, usize); 4] = [(10, 30), (25, 70), (0, 16), (2, 5)];
+const SIZES: [(usize, usize); 4] = [(10, 30), (25, 60), (0, 16), (3, 4)];
 
 /// The tables before this one can be written. It is a view of JSON documents.
 pub const DOCUMENTS: usize = SIZES.len();

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::domain::Domain;
 use super::tables::Table;
-use crate::systems::sessions::dialogues::rows::{Row, Value};
+use crate::systems::sessions::dialogues::rows::{Row, Value, sorted};
 use crate::systems::sessions::scene::Scene;
 
 /// The number of an item of FROM. It is unique in its query.
@@ -15,7 +15,7 @@ pub type Alias = usize;
 pub const PARAMETERS: Alias = 0;
 
 /// The most work of a query, in pairs of rows that are compared. A query that needs more is not sent.
-const MAX_WORK: usize = 30_000;
+const MAX_WORK: usize = 20_000;
 const WORK_PER_ROW: usize = 15;
 const WORK_PER_RUN: usize = 60;
 pub const WORK_PER_CALL: usize = 200;
@@ -88,6 +88,7 @@ impl Relation {
         Self::new(format!("{} WHERE {}", self.sql, texts.join(" AND ")), move |bindings| {
             let mut rows = self.rows(bindings);
             rows.retain(|row| conjuncts.iter().all(|conjunct| conjunct.holds(bindings.bind(alias, *row))));
+            bindings.note_effect(alias, !rows.is_empty());
             rows
         })
     }
@@ -99,18 +100,23 @@ impl Relation {
 /// optimizer promises to evaluate such an expression for no other rows than the naive plan does. So a query must succeed
 /// if the trigger has reached no trap here. Otherwise it may fail, but must not return other rows.
 pub struct Evaluation {
+    pub parameters: Row,
+    /// Sorted.
     pub rows: Vec<Row>,
     trapped: BTreeSet<i64>,
-    pub has_surplus_row: bool,
+    has_surplus_row: bool,
+    /// Whether mistakes would hardly show: the result is empty or an error, or a part of the query has no effect.
+    pub is_dull: bool,
 }
 
 impl Evaluation {
     /// `None` if the query is too costly.
     pub fn of(query: &Relation, tables: &Tables, parameters: Row) -> Option<Self> {
         let mut bindings = Bindings { rows: vec![parameters], tables: Rc::clone(tables), ..Bindings::default() };
-        let rows = query.rows(&mut bindings);
-        let Bindings { trapped, has_surplus_row, work, .. } = bindings;
-        (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self { rows, trapped, has_surplus_row })
+        let rows = sorted(query.rows(&mut bindings));
+        let Bindings { trapped, has_surplus_row, effects, work, .. } = bindings;
+let is_dull = rows.is_empty() || has_surplus_row || effects.values().any(|has_effect| !has_effect);
+        (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self { parameters, rows, trapped, has_surplus_row, is_dull })
     }
 
     /// Mostly a frequent value that the query keeps away from its traps.
@@ -144,10 +150,16 @@ pub struct Bindings {
     pub trapped: BTreeSet<i64>,
     /// Whether a scalar subquery has had more than one row.
     pub has_surplus_row: bool,
+    effects: BTreeMap<Alias, bool>,
     work: usize,
 }
 
 impl Bindings {
+    /// Notes whether a part of the query has done what it is there for, as a filter that lets a row pass. Once is enough.
+    pub fn note_effect(&mut self, part: Alias, has_effect: bool) {
+        *self.effects.entry(part).or_default() |= has_effect;
+    }
+
     /// Gives the query up if a value is too large.
     pub fn limit(&mut self, value: Value) {
         if value.is_some_and(|number| number.abs() > MAX_VALUE) {
@@ -189,7 +201,7 @@ pub struct Generator<'s> {
 impl<'s> Generator<'s> {
     pub fn new(scene: &'s mut Scene, domain: &'static Domain, tables: &'s [Table]) -> Self {
         Self {
-            operators_left: scene.choose(&[1, 1, 2, 2, 2, 3, 3, 4, 5]),
+            operators_left: scene.choose(&[0, 0, 0, 1, 1, 1, 2, 2, 4]),
             traps_left: scene.choose(&[0, 0, 0, 0, 1, 2]),
             computing_odds: scene.choose(&[2, 6, 30]),
             favourite_place: scene.below(3),

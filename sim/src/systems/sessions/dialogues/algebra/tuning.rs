@@ -40,13 +40,11 @@ const KNOBS: [(&str, &[usize]); 19] = [
     ("spill.block", &[50, 400, 4000, 4000]),
     (
         "spill.memory",
-        &[0, 200, 400, 700, 1000, 1500, 2500, 5000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED],
+        &[0, 150, 300, 450, 700, 1000, 1500, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED],
     ),
     ("spool.memory", &[0, 500, 3000]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
 ];
-
-type Knobs = [(&'static str, usize); KNOBS.len()];
 
 /// Runs all parts of a parallel query, one after the other. The system `servers` interleaves them.
 pub struct OneWorker;
@@ -70,11 +68,11 @@ pub fn settings(scene: &mut Scene) -> String {
     statements.join("; ")
 }
 
-pub fn knobs(scene: &mut Scene) -> Knobs {
+pub fn knobs(scene: &mut Scene) -> [(&'static str, usize); KNOBS.len()] {
     KNOBS.map(|(name, values)| (name, scene.choose(values)))
 }
 
-pub fn with_knobs<T>(knobs: &Knobs, work: impl FnOnce() -> T) -> T {
+pub fn with_knobs<T, const N: usize>(knobs: &[(&str, usize); N], work: impl FnOnce() -> T) -> T {
     let before = knobs.map(|(name, value)| {
         let knob = engine::knob::KNOBS.iter().find(|knob| knob.name == name).expect("the engine has the knob");
         (knob, knob.value.replace(value))
