@@ -49,10 +49,11 @@ impl<'a> Way<'a> {
             equal.clear();
             let (low, high) = match values(range, env, &mut equal) {
                 Ok(bounds) => bounds,
-                // The optimizer derived the range from the filter. If its bound fails to evaluate, read everything
-                // instead: the filter then raises the error for the first row that gets that far, or never, as a full
+                // The optimizer derived the range from the filter. If a value fails to evaluate, only those before it limit
+                // the range. The filter then raises the error for the first row that gets that far, or never, as a full
                 // scan would.
-                Err(Failure::Sql(_)) => return Ok(whole()),
+                Err(Failure::Sql(_)) if equal.is_empty() => return Ok(whole()),
+                Err(Failure::Sql(_)) => (Bound::Unbounded, Bound::Unbounded),
                 Err(failure) => return Err(failure),
             };
             let unique = self.index.is_none_or(|index| index.unique) && !range.finds_nulls();

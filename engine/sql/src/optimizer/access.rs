@@ -9,7 +9,7 @@ use std::ops::Bound;
 
 use super::conjuncts::{all, is_known, parts};
 use super::facts::Facts;
-use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
+use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan, can_fail};
 use crate::functions::Function;
 use crate::schema::Table;
 use crate::types::{DataType, Value};
@@ -188,7 +188,8 @@ fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
                 && prefixes.len() * values.len().max(1) <= MAX_RANGES.get()
                 && is_small(&prefixes, &values)
             {
-                implied.extend(condition);
+                // Behind a value that fails to evaluate, the scan reads all keys, and needs the condition in its filter.
+                implied.extend(condition.filter(|_| !prefixes.iter().flatten().any(can_fail)));
                 // Every combination of the values so far with the new ones.
                 let with = |prefix: &Vec<Expr>, value: &Expr| prefix.iter().chain([value]).cloned().collect();
                 let each = |prefix: &Vec<Expr>| values.iter().map(|value| with(prefix, value)).collect::<Vec<_>>();
@@ -458,7 +459,7 @@ fn bounds(op: Binary, value: &Expr) -> Option<Bounds> {
 }
 
 /// Whether an expression can be evaluated before the scan and looked up among keys of a type. The binder has checked
-/// that the types compare. If the evaluation fails, the scan reads all rows instead.
+/// that the types compare. If the evaluation fails, the scan reads more rows instead.
 fn is_value(expr: &Expr, datatype: DataType) -> bool {
     match expr {
         Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. } => true,

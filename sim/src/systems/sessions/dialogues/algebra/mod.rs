@@ -34,12 +34,12 @@ use self::statements::{Root, Statement};
 use self::tables::DOCUMENTS;
 use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
-use scenarios::streams::stream;
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::orrery::{NodeDisk, encryption};
 use crate::systems::sessions::client::{Client, bind, execute, parse};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::{Scene, Store};
+use scenarios::streams::stream;
 
 const STATEMENTS_PER_STEP: usize = 8;
 /// The model is much cheaper than the database, so it picks the trees that are worth running.
@@ -191,12 +191,7 @@ impl Dialogue<'_> {
         }
     }
 
-    fn run(
-        &mut self,
-        number: usize,
-        statement: &Statement,
-        expected: &Evaluation,
-    ) -> Result<(), Wrong> {
+    fn run(&mut self, number: usize, statement: &Statement, expected: &Evaluation) -> Result<(), Wrong> {
         let Session { client, transaction, has_prepared } = &mut self.sessions[number];
         let sql = &statement.tree.sql;
         let mut messages = Vec::new();
@@ -206,7 +201,8 @@ impl Dialogue<'_> {
             messages.push(parse("tree", sql, &[a, b, c, INT4.1]));
         }
         let trigger = expected.draw_trigger(self.scene);
-        let texts = expected.parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
+        let texts =
+            expected.parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
         let params = texts.map(|text| text.map(Into::into)).collect();
         messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
 

@@ -84,10 +84,13 @@ impl Generator<'_> {
         if !self.common.is_empty() && !self.scene.one_in(4) {
             let alias = self.alias();
             let name = self.scene.choose(&self.common);
-            return (alias, Relation::new(format!("w{name} s{alias}"), move |bindings| {
-bindings.note_effect(name, true);
-bindings.common[&name].clone()
-}));
+            return (
+                alias,
+                Relation::new(format!("w{name} s{alias}"), move |bindings| {
+                    bindings.note_effect(name, true);
+                    bindings.common[&name].clone()
+                }),
+            );
         }
         if self.scene.one_in(20) {
             let alias = self.alias();
@@ -176,10 +179,10 @@ bindings.common[&name].clone()
         let items = list(items.map(|item| item.within(&cast)));
         let on = self.equality(name, edge);
         let further = match self.scene.below(3) {
-0 if !scope.is_empty() => self.correlation(scope, edge),
-1 => self.condition(&inner, edge),
-_ => always(),
-};
+            0 if !scope.is_empty() => self.correlation(scope, edge),
+            1 => self.condition(&inner, edge),
+            _ => always(),
+        };
         let filter = binary(AND, binary(LESS, column(name, 0), self.constant(Some(2))), further);
         let sides = self.scene.choose(&["# JOIN @", "@ JOIN #"]).replace('#', &format!("w{name} s{name}"));
         let sql = format!(
@@ -200,9 +203,9 @@ _ => always(),
                 }
                 let edges = edges.rows(bindings);
                 for &value in round.as_flattened() {
-bindings.limit(value);
-}
-bindings.note_effect(edge, !result.is_empty() && !round.is_empty());
+                    bindings.limit(value);
+                }
+                bindings.note_effect(edge, !result.is_empty() && !round.is_empty());
                 if round.is_empty() || !bindings.spend(round.len() * edges.len()) {
                     return result;
                 }

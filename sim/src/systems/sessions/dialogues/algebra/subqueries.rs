@@ -92,9 +92,10 @@ impl Generator<'_> {
         let query = operator(self, &within(scope, outer));
         let (alias, query) = self.aliased(&query);
         Relation::new(format!("SELECT s{alias}.* FROM {}, LATERAL {}", few.sql, query.sql), move |bindings| {
-            let runs: Vec<_> = few.rows(bindings).into_iter().map(|row| query.rows(bindings.bind(outer, row))).collect();
-bindings.note_effect(outer, runs.iter().any(|run| *run != runs[0]));
-runs.concat()
+            let runs: Vec<_> =
+                few.rows(bindings).into_iter().map(|row| query.rows(bindings.bind(outer, row))).collect();
+            bindings.note_effect(outer, runs.iter().any(|run| *run != runs[0]));
+            runs.concat()
         })
     }
 }

@@ -115,8 +115,14 @@ impl Evaluation {
         let mut bindings = Bindings { rows: vec![parameters], tables: Rc::clone(tables), ..Bindings::default() };
         let rows = sorted(query.rows(&mut bindings));
         let Bindings { trapped, has_surplus_row, effects, work, .. } = bindings;
-let is_dull = rows.is_empty() || has_surplus_row || effects.values().any(|has_effect| !has_effect);
-        (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self { parameters, rows, trapped, has_surplus_row, is_dull })
+        let is_dull = rows.is_empty() || has_surplus_row || effects.values().any(|has_effect| !has_effect);
+        (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self {
+            parameters,
+            rows,
+            trapped,
+            has_surplus_row,
+            is_dull,
+        })
     }
 
     /// Mostly a frequent value that the query keeps away from its traps.

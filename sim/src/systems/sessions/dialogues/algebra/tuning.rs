@@ -38,10 +38,7 @@ const KNOBS: [(&str, &[usize]); 19] = [
     ("sort.fan_in", &[2, 3, 8]),
     ("sort.piece", &[2, 7, UNLIMITED]),
     ("spill.block", &[50, 400, 4000, 4000]),
-    (
-        "spill.memory",
-        &[0, 150, 300, 450, 700, 1000, 1500, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED],
-    ),
+    ("spill.memory", &[0, 150, 300, 450, 700, 1000, 1500, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("spool.memory", &[0, 500, 3000]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
 ];
