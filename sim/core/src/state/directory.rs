@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use commands::files;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Excuses, LastSweep, Review, State};
+use crate::host::WallClock;
 use crate::saved::Saved;
 
 /// The format that this version writes and reads.
@@ -29,6 +31,9 @@ pub(super) const PAGE: &str = "index.html";
 const GROUPS: &str = "groups";
 const LOCK: &str = "lock";
 const TEMPORARY: &str = "writing.tmp";
+
+/// A merge or `--from` holds a lock only for a moment, and that is waited for.
+const LOCK_PATIENCE: Duration = Duration::from_secs(2);
 
 pub(super) fn trace_name(id: &str) -> String {
     format!("{GROUPS}/{id}.json")
@@ -70,7 +75,7 @@ impl Directory {
         fs::create_dir_all(path).with_context(unwritable)?;
         refuse_foreign(path)?;
         let lock = File::options().create(true).append(true).open(path.join(LOCK)).with_context(unwritable)?;
-        refuse_busy(path, &lock.try_lock())?;
+        acquire(path, || lock.try_lock())?;
         let mut directory = Self { path: path.into(), state: load(path)?, _lock: Some(lock) };
         if !path.join(STATE).exists() {
             directory.save()?;
@@ -84,7 +89,7 @@ impl Directory {
         refuse_foreign(path)?;
         let lock = File::open(path.join(LOCK)).ok();
         if let Some(lock) = &lock {
-            refuse_busy(path, &lock.try_lock_shared())?;
+            acquire(path, || lock.try_lock_shared())?;
         }
         Ok(Self { path: path.into(), state: load(path)?, _lock: lock })
     }
@@ -225,12 +230,16 @@ fn refuse_foreign(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Some file systems of clusters have no locks at all, which must not prevent a sweep.
-fn refuse_busy(path: &Path, locked: &Result<(), TryLockError>) -> anyhow::Result<()> {
-    ensure!(
-        !matches!(locked, Err(TryLockError::WouldBlock)),
-        "another sweep or merge is using {}: wait for it, or give each shard a directory of its own",
-        path.display()
-    );
+fn acquire(path: &Path, try_lock: impl Fn() -> Result<(), TryLockError>) -> anyhow::Result<()> {
+    let clock = WallClock::start();
+    while matches!(try_lock(), Err(TryLockError::WouldBlock)) {
+        ensure!(
+            clock.elapsed() < LOCK_PATIENCE,
+            "another sweep or merge is using {}: wait for it, or give each shard a directory of its own",
+            path.display()
+        );
+        std::thread::park_timeout(Duration::from_millis(50));
+    }
     Ok(())
 }
 

@@ -2,4 +2,5 @@
 
 mod counter;
 mod dependencies;
+mod nights;
 mod searching;

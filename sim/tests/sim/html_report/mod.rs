@@ -89,3 +89,20 @@ fn a_run_that_passes_and_one_without_anything_work_in_a_browser() {
         measured(&document, checks);
     }
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_page_of_a_state_links_its_reports_in_a_browser() {
+    let folder = crate::program::Folder::new();
+    // Some universes with a single operation are vacuous.
+    let small = "--ops=1 --nodes=1 --faults=none --duration=1s";
+    folder.sim(&format!("sweep --state state --seeds 0..40 --max-failures 1 --revision '<img>' {small}"), 5);
+    let document = browser::visited(&folder.path("state"), "index.html", &folder.read("state/index.html"));
+    crate::program::assert_has(
+        &document,
+        &[">new</b></td>", ">report</a>", "<td><code>&lt;img&gt;</code></td>", "default-src 'none'"],
+    );
+    for link in document.split("href=\"").skip(1).map(|rest| rest.split_once('"').unwrap().0) {
+        assert!(folder.path("state").join(link).is_file(), "{link}");
+    }
+}
