@@ -1,19 +1,14 @@
 #!/bin/sh
-# Sweeps on Kubernetes: runs the job with a pod for each shard (kubernetes-job.yaml), then the job that merges their results
-# (kubernetes-merge.yaml). Prints the summary, and exits with the exit code of the whole sweep.
+# Sweeps on Kubernetes now. Waits for the end, prints the summary, and exits with the exit code of the whole sweep.
 #
-#   tools/deploy/kubernetes.sh [kubectl options...]       for example: tools/deploy/kubernetes.sh --namespace=sweeps
+#   tools/deploy/kubernetes.sh [kubectl options...]                        the two jobs of a night, from their CronJobs
+#   tools/deploy/kubernetes.sh --pull-request IMAGE [kubectl options...]   a short sweep of this image
 set -eu
 cd "$(dirname "$0")"
 
-# run FILE JOB [kubectl options...]: runs a job, and returns when it is complete or has failed. `kubectl wait` waits for one of
-# the two only.
-run() {
-  file=$1 job=$2 unanswered=0
-  shift 2
-  # `kubectl apply` would leave the finished job of an earlier sweep as it is.
-  kubectl "$@" delete --ignore-not-found --cascade=foreground -f "$file"
-  kubectl "$@" create -f "$file"
+# Returns when $job is complete or has failed. `kubectl wait` waits for one of the two only.
+await_job() {
+  unanswered=0
   while true; do
     if ended=$(kubectl "$@" get "job/$job" -o 'jsonpath={.status.conditions[?(@.status=="True")].type}'); then
       unanswered=0
@@ -27,10 +22,23 @@ run() {
   done
 }
 
-run kubernetes-job.yaml sweep "$@"
-run kubernetes-merge.yaml sweep-merge "$@"
-code=$(kubectl "$@" get pods --selector=batch.kubernetes.io/job-name=sweep-merge \
+if [ "${1:-}" = --pull-request ]; then
+  image=${2:?the image is missing}
+  shift 2
+  # Each image has a job of its own, so that pull requests can run at once.
+  job=sweep-pull-request-$(echo "$image" | cksum | cut -d ' ' -f 1)
+  kubectl "$@" delete --ignore-not-found --cascade=foreground job "$job"
+  sed "s|^  name: .*|  name: $job|; s|image: .*|image: $image|" kubernetes-pull-request.yaml | kubectl "$@" create -f -
+  await_job "$@"
+else
+  for job in sweep sweep-merge; do
+    kubectl "$@" delete --ignore-not-found --cascade=foreground job "$job"
+    kubectl "$@" create job --from="cronjob/$job" "$job"
+    await_job "$@"
+  done
+fi
+code=$(kubectl "$@" get pods --selector="batch.kubernetes.io/job-name=$job" \
   -o 'jsonpath={.items[*].status.containerStatuses[*].state.terminated.exitCode}')
-if [ -z "$code" ]; then echo "error: the merge did not run: see kubectl describe job/sweep-merge" >&2; exit 2; fi
-kubectl "$@" logs job/sweep-merge
+if [ -z "$code" ]; then echo "error: the job did not run: see kubectl describe job/$job" >&2; exit 2; fi
+kubectl "$@" logs "job/$job"
 exit "$code"
