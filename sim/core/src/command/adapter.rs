@@ -176,13 +176,13 @@ impl<S: System> Adapter<S> {
         }
         if let (Some(_), Some(pool)) = (memory.state(), &pool) {
             let is_alone = all.systems().count() == 1 || self.offer.is_its_file.is_some();
-            let systems = if is_system_fixed || is_alone { S::NAME } else { "any system" };
+            let system = if is_system_fixed || is_alone { S::NAME } else { "" };
             let plan = Plan {
                 is_guided: *guided,
                 requires_probes: *require_probes,
                 reports: reports.reports,
                 shrinks: reports.shrink,
-                ..memory.plan(common, systems, &common.options::<S>(overrides)?)?
+                ..memory.plan(common, system, &common.options::<S>(overrides)?)?
             };
             return memory.run(common, &plan, &|request| pool.ask(request), Detail::of(*verbose));
         }

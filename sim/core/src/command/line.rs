@@ -128,7 +128,7 @@ pub(super) struct SweepCommand {
     #[arg(long)]
     pub guided: bool,
     /// Mutate whole clusters instead of branching, and keep the best in this directory; the corpus of a fuzzer works too
-    #[arg(long, value_name = "DIR", requires = "guided", conflicts_with_all = ["shard", "recheck", "twice", "state"])]
+    #[arg(long, value_name = "DIR", requires = "guided", conflicts_with_all = ["shard", "recheck", "twice", "state", "from", "excuses", "revision"])]
     pub corpus: Option<PathBuf>,
     #[command(flatten)]
     pub reports: Reports,

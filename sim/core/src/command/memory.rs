@@ -19,6 +19,10 @@ use crate::{System, Universe, program};
 
 pub(super) const DEFAULT_REPORTS: usize = 5;
 
+/// The flags whose files a state directory replaces. Beside one of them the parser no longer asks for `--state`, so each flag that
+/// requires `--state` must refuse them too.
+const STATELESS: [&str; 2] = ["out", "failures"];
+
 // These flags must follow those of `Sweep`.
 #[derive(Args)]
 #[group(skip)]
@@ -26,16 +30,16 @@ pub(super) const DEFAULT_REPORTS: usize = 5;
 pub struct Memory {
     /// Remember played seeds and groups of failures in this directory. The sweep replays the open failures, plays only new
     /// seeds, and needs no --seeds
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["out", "failures"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = STATELESS)]
     state: Option<PathBuf>,
     /// First take in what this other state directory knows, without changing it: for a shard, or a pull request
-    #[arg(long, value_name = "DIR", requires = "state")]
+    #[arg(long, value_name = "DIR", requires = "state", conflicts_with_all = STATELESS)]
     from: Option<PathBuf>,
     /// The groups that do not fail the sweep, each in a line `GROUP # REASON`
-    #[arg(long, value_name = "FILE", requires = "state")]
+    #[arg(long, value_name = "FILE", requires = "state", conflicts_with_all = STATELESS)]
     excuses: Option<PathBuf>,
     /// The revision of the code under test [default: that of this program]
-    #[arg(long, value_name = "NAME", requires = "state", value_parser = revision)]
+    #[arg(long, value_name = "NAME", requires = "state", conflicts_with_all = STATELESS, value_parser = revision)]
     revision: Option<String>,
     /// Start no universe after so many seeds have failed without an excuse
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
@@ -106,9 +110,11 @@ impl Memory {
         self.run(sweep, &self.plan(sweep, S::NAME, &options)?, &ask, Detail::Brief)
     }
 
-    pub(super) fn plan<S: System>(&self, sweep: &Sweep, systems: &str, options: &Options<S>) -> anyhow::Result<Plan> {
+    /// `system` is empty if the options or the seeds choose it.
+    pub(super) fn plan<S: System>(&self, sweep: &Sweep, system: &str, options: &Options<S>) -> anyhow::Result<Plan> {
+        let subject = format!("{system}{}", options.overrides);
         Ok(Plan {
-            subject: format!("{systems}{}", options.overrides),
+            subject: if subject.is_empty() { "all systems" } else { subject.trim_start() }.into(),
             inputs: format!("{:016x}", xxh3_64(&serde_json::to_vec(&options.overrides)?)),
             revision: self.revision.as_deref().unwrap_or(program::this().revision).into(),
             seeds: options.seeds.clone(),
@@ -146,9 +152,9 @@ impl Memory {
 #[derive(Args)]
 pub(super) struct MergedMemory {
     /// Merge state directories instead of files, into this one
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["out", "failures"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = STATELESS)]
     pub state: Option<PathBuf>,
     /// The groups that do not fail the merge, each in a line `GROUP # REASON`
-    #[arg(long, value_name = "FILE", requires = "state")]
+    #[arg(long, value_name = "FILE", requires = "state", conflicts_with_all = STATELESS)]
     pub excuses: Option<PathBuf>,
 }

@@ -42,6 +42,14 @@ impl GroupRow {
         if self.count == 0 { "only in replays".into() } else { share(self.count, self.played) }
     }
 
+    pub(super) fn signature_lines(&self) -> Vec<String> {
+        let seed = |signature| self.seeds.get(signature).map(|seed| format!(" (seed {seed})")).unwrap_or_default();
+        self.signatures
+            .iter()
+            .map(|(signature, count)| format!("{} × {signature}{}", number(*count), seed(signature)))
+            .collect()
+    }
+
     fn account(&self, detail: Detail) -> String {
         let mut text = String::new();
         let (first, last) = (&self.first_revision, &self.last_revision);
@@ -50,7 +58,7 @@ impl GroupRow {
             return text;
         }
         if self.signatures.len() > 1 {
-            detail.row(&mut text, "seen as", &by_name(&self.signatures), 2);
+            detail.row(&mut text, "seen as", &self.signature_lines().join("; "), 3);
         }
         detail.row(&mut text, "example", &format!("seed {}: {}", self.seed, self.message()), 2);
         // A command or a path must stay in one line.

@@ -4,6 +4,7 @@
 //! shard clears a group while another finds it with a new seed, the merged group is open.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,8 @@ pub(super) struct Group {
     pub last: Stamp,
     /// How many seeds have failed, by signature.
     pub failures: Counters,
+    /// The highest seed of each signature. It leads to a second bug that hides in this group.
+    pub seeds: BTreeMap<String, u64>,
     /// All failures, also those of replays.
     pub sightings: Counter,
     pub cleared: Counter,
@@ -85,6 +88,7 @@ impl Group {
             first: stamp.clone(),
             last: stamp.clone(),
             failures: Counters::default(),
+            seeds: BTreeMap::new(),
             sightings: Counter::default(),
             cleared: Counter::default(),
             example,
@@ -100,8 +104,13 @@ impl Group {
         revision.unix_ms.max >= self.first.unix_ms && revision.unix_ms.min <= self.last.unix_ms
     }
 
+    pub fn note_seed(&mut self, signature: String, seed: u64) {
+        let highest = self.seeds.entry(signature).or_default();
+        *highest = seed.max(*highest);
+    }
+
     pub fn merge(&mut self, other: Self) {
-        let Self { symptom, is_new, first, last, failures, sightings, cleared, example } = other;
+        let Self { symptom, is_new, first, last, failures, seeds, sightings, cleared, example } = other;
         if example.rank() < self.example.rank() || (example.rank() == self.example.rank() && last > self.last) {
             self.example = example;
         }
@@ -113,6 +122,9 @@ impl Group {
         }
         self.is_new &= is_new;
         self.failures.merge(failures);
+        for (signature, seed) in seeds {
+            self.note_seed(signature, seed);
+        }
         self.sightings.merge(&sightings);
         self.cleared.merge(&cleared);
     }

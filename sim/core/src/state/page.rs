@@ -104,7 +104,7 @@ fn group_cells(group: &GroupRow) -> [String; 6] {
     let mut about = format!("{} <b>{}</b>", code(&group.id), html(&group.name));
     about.extend(group.excuse.as_ref().map(|reason| format!("<div><i>Excused: {}</i></div>", html(reason))));
     let mut lines = group.outcome.finding().map(|finding| finding.evidence.clone()).unwrap_or_default();
-    lines.extend(group.signatures.iter().map(|(signature, count)| format!("{} × {signature}", number(*count))));
+    lines.extend(group.signature_lines());
     lines.push(format!("replay: {}", group.replay));
     about += &details(&format!("seed {}: {}", group.seed, html(group.message())), &html(&lines.join("\n")));
     let report = group.report.iter().map(|_| format!("<a href=\"{}\">report</a>", report_name(&group.id)));

@@ -58,6 +58,8 @@ pub(super) struct GroupRow {
     pub played: u64,
     pub rate: f64,
     pub signatures: BTreeMap<String, u64>,
+    /// The highest seed of each signature.
+    pub seeds: BTreeMap<String, u64>,
     pub first_revision: String,
     pub last_revision: String,
     pub seed: u64,
@@ -104,6 +106,7 @@ impl GroupRow {
             played,
             rate: count as f64 / played.max(1) as f64,
             signatures,
+            seeds: group.seeds.clone(),
             first_revision: group.first.revision.clone(),
             last_revision: group.last.revision.clone(),
             seed: group.example.seed,

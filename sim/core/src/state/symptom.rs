@@ -10,12 +10,11 @@ use crate::verdict::{Finding, Verdict};
 use crate::worker;
 
 /// The checkers that judge what clients have read.
-const HISTORY_CHECKERS: [&str; 15] = [
+const HISTORY_CHECKERS: [&str; 14] = [
     "aborted-reads",
     "answers",
     "append",
     "bank",
-    "dialogues",
     "isolation",
     "linearizability",
     "lists",
@@ -50,6 +49,8 @@ impl Symptom {
         let Finding { checker, anomaly, message, evidence, .. } = outcome.finding()?;
         let kind = match outcome {
             Verdict::Safety(_) if HISTORY_CHECKERS.contains(&checker.as_str()) => "safety/wrong-answer".into(),
+            // The anomaly is the code of an unexpected error, which depends on the statement that has met the bug.
+            Verdict::Safety(_) if checker == "errors" => "safety/unexpected-error".into(),
             _ => format!("{}/{checker}/{anomaly}", outcome.class()),
         };
         // What a worker has printed may be of earlier universes.

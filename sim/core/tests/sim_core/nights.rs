@@ -105,6 +105,7 @@ fn five_nights_play_no_seed_twice_and_each_bug_is_new_once() {
     assert_eq!(column(&review, "first_revision"), json!(["r3", "r2"]));
     assert_eq!(column(&review, "last_revision"), json!(["r5", "r3"]));
     assert_eq!((column(&review, "count"), column(&review, "played")), (json!([11, 12]), json!([120, 80])));
+    assert_eq!(column(&review, "seeds")[1], json!({"safety/durability/lost-write": 118}));
     assert_eq!(column(&review, "seed"), json!([109, 69]), "seeds that end in 9 have the fewest operations");
     place.run("read:11", &format!("replay {}", column(&review, "trace")[0].as_str().unwrap()), 7);
 
@@ -228,6 +229,7 @@ fn a_damaged_or_unfit_directory_is_an_error_that_names_it() {
         ("sweep --state newer", "use a newer version"),
         ("sweep --state s --junit s/state.json", "is a file of the state"),
         ("sweep --state s --out results.json", "cannot be used with"),
+        ("sweep --seeds 0..1 --from s --failures f", "cannot be used with"),
         ("sweep --time-limit 1", "--seeds"),
     ] {
         assert_has(&place.run("", line, 2), &[words]);

@@ -54,7 +54,9 @@ fn the_github_workflow_sweeps_two_nights_and_a_pull_request() {
                 Some("actions/cache/restore") => format!("[ ! -d cache ] || cp -R cache {path}\n"),
                 Some("actions/cache/save") => format!("rm -rf cache\ncp -R {path} cache\n"),
                 Some("actions/upload-artifact") if job == "shard" => format!("cp -R {path} artifacts/shard-{shard}\n"),
-                Some("actions/download-artifact") if step["with"]["pattern"] == "shard-*" => format!("mv artifacts {path}\n"),
+                Some("actions/download-artifact") if step["with"]["pattern"] == "shard-*" => {
+                    format!("mv artifacts {path}\n")
+                }
                 Some(_) => String::new(),
             };
         }
@@ -88,9 +90,16 @@ fn run_pod(place: &Place, name: &str, index: u64) -> Output {
     let pod = &job(name)["template"]["spec"];
     let container = &pod["containers"][0];
     assert_eq!((&container["command"], &container["env"][0]["name"]), (&json!(["sh", "-c"]), &json!("EXCUSES")));
-    assert_eq!(container["volumeMounts"][0], json!({"name": pod["volumes"][0]["name"], "mountPath": container["workingDir"]}));
+    assert_eq!(
+        container["volumeMounts"][0],
+        json!({"name": pod["volumes"][0]["name"], "mountPath": container["workingDir"]})
+    );
     let index = index.to_string();
-    run_script(place, container["args"][0].as_str().unwrap(), &[("EXCUSES", "excuses.txt"), ("JOB_COMPLETION_INDEX", &index)])
+    run_script(
+        place,
+        container["args"][0].as_str().unwrap(),
+        &[("EXCUSES", "excuses.txt"), ("JOB_COMPLETION_INDEX", &index)],
+    )
 }
 
 #[test]
@@ -160,7 +169,10 @@ fn the_kubernetes_script_tells_the_verdict_of_the_new_sweep() {
         assert_eq!(shown.lines().last().unwrap(), format!("merge {merge}"));
     }
     place.write("code", "7");
-    shown(&run_script(&place, &format!("{} --pull-request example/sim:7 --namespace=sweeps", script.display()), &[]), 7);
+    shown(
+        &run_script(&place, &format!("{} --pull-request example/sim:7 --namespace=sweeps", script.display()), &[]),
+        7,
+    );
     assert!(place.read("manifest").contains(" image: example/sim:7\n"));
     assert!(place.read("calls").lines().all(|call| call.starts_with("--namespace=sweeps ")));
     // The pod of the merge never started.

@@ -136,6 +136,9 @@ impl<'a> Session<'a> {
             let (writer, excuses) = (self.writer.clone(), &self.plan.excuses);
             let group = self.group(&id);
             group.failures.add(&run.outcome.signature(), &writer, 1);
+            if matches!(source, Source::Seed(_)) {
+                group.note_seed(run.outcome.signature(), seed);
+            }
             let is_excused = excuses.reason(&id, &group.symptom.name()).is_some();
             self.failed += u64::from(!is_excused);
         }
