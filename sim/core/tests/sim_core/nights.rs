@@ -122,7 +122,7 @@ fn another_number_of_shards_fills_the_gaps() {
     for (shard, end) in [("1/2", 50), ("2/2", 10), ("2/3", 70), ("1/1", 90)] {
         place.run("", &format!("sweep --state s --shard {shard} --seeds 0..{end} --recheck 0"), 0);
     }
-    assert_eq!(place.take_played(), Vec::from_iter(0..90));
+    assert_eq!(place.take_played(), (0..90).collect::<Vec<u64>>());
     assert_has(&place.run("", "sweep --state s --seeds 0..90 --revision next", 5), &["no new seed"]);
 }
 
