@@ -3,9 +3,10 @@
 use super::model::{Model, Outcome, require};
 use crate::systems::sessions::scene::Scene;
 
-/// No orphan has a parent, so none can commit.
+/// No orphan has a parent, so none can commit. Without its primary key, a check would lock the whole table.
 pub const SETUP: &str = "CREATE TABLE parents (n int PRIMARY KEY, changes int); INSERT INTO parents VALUES (1, 0);
-    CREATE TABLE orphans (n int REFERENCES parents DEFERRABLE INITIALLY DEFERRED); GRANT ALL ON parents, orphans TO PUBLIC";
+    CREATE TABLE orphans (n int PRIMARY KEY REFERENCES parents DEFERRABLE INITIALLY DEFERRED);
+    GRANT ALL ON parents, orphans TO PUBLIC";
 pub const CONTEND: &str = "UPDATE public.parents SET changes = changes + 1";
 
 #[derive(Clone, Copy, Default)]
