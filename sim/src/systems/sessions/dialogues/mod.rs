@@ -76,8 +76,8 @@ impl Topic {
         (Self::Startup, 1),
         (Self::Transactions, 5),
         (Self::Values, 1),
-        (Self::Versions, 0),
-        (Self::Waits, 0),
+        (Self::Versions, 8),
+        (Self::Waits, 5),
     ];
 
     /// Also names the anomaly of a wrong answer.

@@ -172,8 +172,11 @@ impl Round<'_> {
             Turn::TakeLocks => running.take_locks(self),
             Turn::ToggleReadOnly => running.toggle_read_only(),
             Turn::Serialise => running.serialise(),
-            Turn::Commit => return running.commit(self),
-            Turn::Stage => {
+            // Only an embedded database commits spilled writes in place, and it has no stages.
+            Turn::Commit if running.txn.spill_id().is_none() || self.store.read().oldest_staged().is_none() => {
+                return running.commit(self);
+            }
+            Turn::Commit | Turn::Stage => {
                 let staging = running.stage(self);
                 self.staging.push(staging);
                 return Ok(());
