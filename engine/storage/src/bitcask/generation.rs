@@ -32,7 +32,8 @@ impl<F: File> Generation<F> {
         if let Err(error) = self.data.file.write_at(bytes, self.end) {
             if error.kind == ErrorKind::NoSpace {
                 // The part that was written must go for good. If the missing bytes are zeros, a crash could complete it.
-                self.data.file.set_len(self.end).map_err(fatal)?;
+                // A new file has no header yet, and must not grow here.
+                self.data.file.set_len(self.end.min(self.data.file.len()?)).map_err(fatal)?;
                 self.data.sync_file()?;
             }
             return Err(error.into());
