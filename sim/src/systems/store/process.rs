@@ -276,7 +276,7 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
     }
 
     /// Lets an undamaged store check what no read shows, such as its free pages and the depths of its hash buckets.
-    pub fn check_structure(&self) -> Result<(), Error> {
+    fn check_structure(&self) -> Result<(), Error> {
         match self.built_in().filter(|_| self.run.machine.damage().is_none()) {
             Some(AnyStorage::BTree(tree)) => tree.survey().map(drop),
             Some(AnyStorage::Lsm(tree)) => tree.check(),

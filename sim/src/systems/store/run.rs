@@ -112,7 +112,7 @@ pub(super) async fn run<S: Storage + 'static>(
 impl<S: Storage + 'static> Run<'_, S> {
     async fn play(&mut self) -> Result<(), Verdict> {
         let (machine, scenario) = (self.machine, self.scenario);
-        let last = Life { faults: Vec::new(), operations: Vec::new() };
+        let last = Life { faults: Vec::new(), operations: vec![Operation::Check] };
         let mut pending: VecDeque<&Operation> = VecDeque::new();
         let mut options = scenario.options.clone();
         for (index, life) in scenario.lives.iter().chain([&last]).enumerate() {
@@ -124,7 +124,7 @@ impl<S: Storage + 'static> Run<'_, S> {
             let (damages, faults): (Vec<Fault>, Vec<Fault>) =
                 life.faults.iter().partition(|fault| matches!(fault, Fault::Damage { .. }));
             self.causes = Causes::new(machine, machine.begin_life(&faults));
-            let (stop, is_closed) = self.live(&options, &faults, &mut pending, is_last).await?;
+            let (stop, is_closed) = self.live(&options, &faults, &mut pending).await?;
             let has_lost_data = matches!(stop, Some(Stop::Excused));
             if is_last && matches!(stop, Some(Stop::Failed(_))) {
                 machine.count_fault(REFUSED);
@@ -152,7 +152,6 @@ impl<S: Storage + 'static> Run<'_, S> {
         options: &Options,
         faults: &[Fault],
         pending: &mut VecDeque<&Operation>,
-        is_last: bool,
     ) -> Result<(Option<Stop>, bool), Verdict> {
         let machine = self.machine;
         let mut process = match scheduled(|| self.open(options, faults)) {
@@ -163,10 +162,7 @@ impl<S: Storage + 'static> Run<'_, S> {
                 return Ok((Some(error.into()), false));
             }
         };
-        let mut result = process.live(pending).await;
-        if is_last {
-            result = result.and_then(|()| Ok(process.check_structure()?));
-        }
+        let result = process.live(pending).await;
         match &result {
             Err(Stop::Judged(verdict)) => return Err(verdict.clone()),
             Err(Stop::Failed(error)) => process.explain(error)?,
