@@ -144,6 +144,13 @@ impl Generator<'_> {
                 binary(operator, self.key_range(outer, own.clone()), self.key_range(outer, own))
             }
             7 | 8 => binary(EQUAL, own, first),
+            10 if self.domain.encode == "@" => {
+                // An integer key cannot hold this bound.
+                let doubled = 2 * self.scene.below(6) as i64 - 3;
+                let sql = format!("{}{}", doubled as f64 / 2.0, self.scene.choose(&["", "::float8"]));
+                let own = Expression::new(own.sql.clone(), move |bindings| Some(2 * own.value(bindings)?));
+                binary(self.scene.choose(&COMPARISONS), own, Expression::new(sql, move |_| Some(doubled)))
+            }
             9 => binary(self.scene.choose(&COMPARISONS), first, own),
             _ => binary(self.scene.choose(&COMPARISONS), own, first),
         }

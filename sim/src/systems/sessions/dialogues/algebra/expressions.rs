@@ -21,6 +21,16 @@ const OF_INTEGERS: [Operator; 5] = [
 const OF_ANY_TYPE: [Operator; 3] =
     [("coalesce(@, #)", Option::or), ("greatest(@, #)", Ord::max), ("nullif(@, #)", |a, b| a.filter(|_| a != b))];
 
+/// A setting with its values in the two sessions, and an integer that is 0 in the first session and 1 in the second.
+pub type SessionSetting = (&'static str, [&'static str; 2], &'static str);
+
+pub const SESSION_SETTINGS: [SessionSetting; 4] = [
+    ("timezone", ["UTC", "Europe/Berlin"], "extract(hour FROM timestamptz '2000-01-01 00:00+00')::int"),
+    ("timezone", ["UTC", "Europe/Berlin"], "(timestamptz '2000-01-01 00:00' < timestamptz '2000-01-01 00:00+00')::int"),
+    ("bytea_output", ["hex", "escape"], "('a'::bytea::text = 'a')::int"),
+    ("work_mem", ["64MB", "32MB"], "(current_setting('work_mem') = '32MB')::int"),
+];
+
 /// Evaluates both operands, so that the work counts whichever of them the database begins with.
 pub fn binary((template, apply): Operator, a: Expression, b: Expression) -> Expression {
     let sql = template.replace('@', &a.sql).replace('#', &b.sql);
@@ -40,8 +50,13 @@ impl Generator<'_> {
         Expression::new(self.domain.literal(self.scene, value), move |_| value)
     }
 
-    /// A constant, or a column of any alias.
+    /// A constant, a value of the session, or a column of any alias.
     pub fn operand(&mut self, scope: &[Alias]) -> Expression {
+        if self.scene.one_in(40) {
+            return self
+                .domain
+                .encoded(&Expression::new(self.session_number.into(), |bindings| Some(bindings.session)));
+        }
         if scope.is_empty() || self.scene.one_in(scope.len() + 1) {
             let value = tables::value(self.scene, 7);
             return self.constant(value);

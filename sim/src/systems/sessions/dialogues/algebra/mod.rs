@@ -5,7 +5,7 @@
 //! operator can hide the mistake of another.
 //!
 //! Between two runs of a statement, rows, indexes and transactions change, and a second client may run it at an older
-//! snapshot. So cached plans and results must notice what they depend on.
+//! snapshot or with another setting. So cached plans and results must notice what they depend on.
 
 mod conditions;
 mod detours;
@@ -30,6 +30,7 @@ use engine::storage::Engine;
 use engine_postgres::message::{Bind, Frontend};
 
 use self::domain::{Domain, INT4};
+use self::expressions::SESSION_SETTINGS;
 use self::statements::{Root, Statement};
 use self::tables::DOCUMENTS;
 use self::tree::{Evaluation, Generator, Tables};
@@ -59,6 +60,7 @@ struct Session {
 struct Dialogue<'s> {
     scene: &'s mut Scene,
     domain: &'static Domain,
+    session_number: &'static str,
     committed: Tables,
     sessions: [Session; 2],
 }
@@ -91,16 +93,17 @@ fn plain_database(result_cache_bytes: usize) -> Database<Store> {
 
 fn converse(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     scene.database.allow_workers(Box::new(tuning::OneWorker));
-    let mut connect = || {
+    let (setting, values, session_number) = scene.choose(&SESSION_SETTINGS);
+    let mut connect = |number: usize| {
         // Both share one thread, so neither may wait for the other.
-        let client = scene.connect(&[("implicit_locks", "off")])?;
+        let client = scene.connect(&[("implicit_locks", "off"), (setting, values[number])])?;
         Ok::<_, Wrong>(Session { client, transaction: None, has_prepared: false })
     };
-    let mut sessions = [connect()?, connect()?];
+    let mut sessions = [connect(WRITER)?, connect(READER)?];
     let domain = Domain::draw(scene);
     let (tables, sql) = tables::create(scene, domain);
     sessions[WRITER].client.set_up(&sql)?;
-    let mut dialogue = Dialogue { scene, domain, committed: Rc::new(tables), sessions };
+    let mut dialogue = Dialogue { scene, domain, session_number, committed: Rc::new(tables), sessions };
     for _ in 0..usize::from(steps) * STATEMENTS_PER_STEP {
         dialogue.try_statement()?;
     }
@@ -110,7 +113,7 @@ fn converse(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 impl Dialogue<'_> {
     fn evaluate(&self, number: usize, statement: &Statement, parameters: Row) -> Option<Evaluation> {
         let tables = self.sessions[number].transaction.as_ref().unwrap_or(&self.committed);
-        Evaluation::of(&statement.tree, tables, parameters)
+        Evaluation::of(&statement.tree, number as i64, tables, parameters)
     }
 
     fn draw_parameters(&mut self) -> Row {
@@ -120,7 +123,8 @@ impl Dialogue<'_> {
     fn try_statement(&mut self) -> Result<(), Wrong> {
         let root = Root::draw(self.scene);
         for _ in 0..DRAWS_PER_STATEMENT {
-            let statement = Generator::new(self.scene, self.domain, &self.committed).statement(root);
+            let statement =
+                Generator::new(self.scene, self.domain, self.session_number, &self.committed).statement(root);
             let parameters = self.draw_parameters();
             let Some(expected) = self.evaluate(WRITER, &statement, parameters) else { continue };
             // Empty inputs have their own shortcuts, and wrong rows can also appear from nothing.
@@ -150,6 +154,12 @@ impl Dialogue<'_> {
                 expected = other;
             }
             self.run(WRITER, statement, &expected)?;
+        }
+        if !statement.writes
+            && statement.tree.sql.contains(self.session_number)
+            && let Some(other) = self.evaluate(READER, statement, expected.parameters)
+        {
+            self.run(READER, statement, &other)?;
         }
         while self.scene.one_in(4) {
             self.change()?;

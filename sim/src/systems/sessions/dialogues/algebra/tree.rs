@@ -111,8 +111,9 @@ pub struct Evaluation {
 
 impl Evaluation {
     /// `None` if the query is too costly.
-    pub fn of(query: &Relation, tables: &Tables, parameters: Row) -> Option<Self> {
-        let mut bindings = Bindings { rows: vec![parameters], tables: Rc::clone(tables), ..Bindings::default() };
+    pub fn of(query: &Relation, session: i64, tables: &Tables, parameters: Row) -> Option<Self> {
+        let mut bindings =
+            Bindings { rows: vec![parameters], session, tables: Rc::clone(tables), ..Bindings::default() };
         let rows = sorted(query.rows(&mut bindings));
         let Bindings { trapped, has_surplus_row, effects, work, .. } = bindings;
         let is_dull = rows.is_empty() || has_surplus_row || effects.values().any(|has_effect| !has_effect);
@@ -149,6 +150,7 @@ impl Evaluation {
 pub struct Bindings {
     /// The current row of each alias.
     pub rows: Vec<Row>,
+    pub session: i64,
     pub tables: Tables,
     /// The rows of common table expressions.
     pub common: BTreeMap<Alias, Vec<Row>>,
@@ -192,6 +194,8 @@ impl Bindings {
 pub struct Generator<'s> {
     pub scene: &'s mut Scene,
     pub domain: &'static Domain,
+    /// SQL that tells the sessions apart.
+    pub session_number: &'static str,
     pub tables: &'s [Table],
     /// The common table expressions that are visible.
     pub common: Vec<Alias>,
@@ -205,7 +209,12 @@ pub struct Generator<'s> {
 }
 
 impl<'s> Generator<'s> {
-    pub fn new(scene: &'s mut Scene, domain: &'static Domain, tables: &'s [Table]) -> Self {
+    pub fn new(
+        scene: &'s mut Scene,
+        domain: &'static Domain,
+        session_number: &'static str,
+        tables: &'s [Table],
+    ) -> Self {
         Self {
             operators_left: scene.choose(&[0, 0, 0, 1, 1, 1, 2, 2, 4]),
             traps_left: scene.choose(&[0, 0, 0, 0, 1, 2]),
@@ -213,6 +222,7 @@ impl<'s> Generator<'s> {
             favourite_place: scene.below(3),
             scene,
             domain,
+            session_number,
             tables,
             common: Vec::new(),
             last_alias: PARAMETERS,
