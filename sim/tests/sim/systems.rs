@@ -8,7 +8,7 @@ use std::process::Command;
 
 use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
 use serde_json::{Value, json};
-use sim::systems::{Cluster, Embedded, Overrides, Servers, Sessions, Store};
+use sim::systems::{Cluster, Embedded, Nodes, Overrides, Servers, Sessions, Store};
 use sim_core::machine::Class;
 use sim_core::report::Counts;
 use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
@@ -89,6 +89,11 @@ fn servers_pass() {
     assert!(passes_twice::<Servers>(effort::scaled(20), Overrides::default()).committed > 0);
 }
 
+#[test]
+fn nodes_pass() {
+    assert!(passes_twice::<Nodes>(effort::scaled(10), short(100)).committed > 0);
+}
+
 fn keeps_the_rules<S: System>(overrides: &S::Overrides) {
     let scenario = S::draw(3, overrides);
     S::validate(&scenario).unwrap();
@@ -104,6 +109,7 @@ fn each_system_keeps_the_rules_of_the_trait() {
     keeps_the_rules::<Store>(&short(90));
     keeps_the_rules::<Embedded>(&short(45));
     keeps_the_rules::<Sessions>(&short(10));
+    keeps_the_rules::<Nodes>(&short(50));
     keeps_the_rules::<Servers>(&Overrides::default());
 }
 

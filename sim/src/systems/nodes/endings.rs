@@ -16,7 +16,7 @@ use super::recovery::{ELECTION_ROUNDS, Obstacle};
 use super::world::{Phase, World};
 use super::{Broken, choose};
 use crate::hardware::disk::SimDisk;
-use crate::hardware::draw::{Dice, Draw, below, chance};
+use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
 
 const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;
@@ -135,20 +135,23 @@ impl World<'_> {
     fn find_forgery(&mut self) -> Result<(), Broken> {
         self.rest()?;
         let id = self.any_id();
-        if !self.has_quorum(&self.plan.voters, Some(id)) || !self.plan.priorities.is_empty() {
+        // Replicas compare only the rows that exist now.
+        let has_rows = self.model.latest().counters.iter().any(|value| *value > 0);
+        if !has_rows || !self.has_quorum(&self.plan.voters, Some(id)) || !self.plan.priorities.is_empty() {
             return Ok(());
         }
         self.quiet_down()?;
-        self.record.event(format_args!("a row of n{id} is forged"));
+        self.record.event(format_args!("the rows of n{id} are forged"));
         self.record.count_fault("forged row", 1);
+        self.running(id).node.close().expect("the disk has no faults");
         self.kill(id);
-        forge(&self.machines[usize::from(id) - 1].disk, &mut self.dice).map_err(mvcc::Error::from)?;
+        forge(&self.machine(id).disk).map_err(mvcc::Error::from)?;
         self.start(id, self.scenario.options.nodes)?;
         self.running(id).data = Data::Forged;
         self.wait(ELECTION_ROUNDS, |world| {
             let node = world.nodes().find(|node| node.id() == id).expect("no fault stops it");
             let is_outvoted = node.replica_state() == ReplicaState::Outvoted;
-            // The row may have been collected, or there was none.
+            // A snapshot may have replaced the store.
             let is_over = is_outvoted && !node.serves_clients() && node.raft().role() != Role::Leader
                 || world.model.has_data_of(node)?;
             Ok((!is_over).then_some(Obstacle::Forgery(id)))
@@ -159,8 +162,8 @@ impl World<'_> {
     }
 }
 
-/// Changes the padding of one row through the storage engine, so that no checksum of a file notices it.
-fn forge(disk: &SimDisk, dice: &mut Dice) -> Result<(), storage::Error> {
+/// Changes the padding of all rows through the storage engine, so that no checksum of a file notices it.
+fn forge(disk: &SimDisk) -> Result<(), storage::Error> {
     disk.restart();
     let mut store = STORAGE.open(files(disk), STORE, Freshness::Kept)?;
     let mut rows = Vec::new();
@@ -171,8 +174,7 @@ fn forge(disk: &SimDisk, dice: &mut Dice) -> Result<(), storage::Error> {
             rows.push((key, Some(value)));
         }
     }
-    let chosen = below(dice, rows.len() as u64) as usize;
-    store.apply(Batch { operations: rows.into_iter().skip(chosen).take(1).collect() })?;
+    store.apply(Batch { operations: rows })?;
     store.flush()?;
     disk.process_crash();
     Ok(())

@@ -17,7 +17,7 @@ use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
 use crate::systems::source::Source;
 
-const EPISODES: usize = 6;
+const EPISODES: usize = 5;
 
 /// About so many operations begin in an episode.
 const OPERATIONS_PER_EPISODE: usize = 50;
