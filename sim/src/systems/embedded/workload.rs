@@ -51,11 +51,11 @@ const VARIED: [(Kind, usize); 12] = [
     (Kind::Plain(Action::Checkpoint), 1),
 ];
 
-const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 20), (Kind::Build, 10), (Kind::Trial, 6)];
+const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 28), (Kind::Build, 8), (Kind::Trial, 6)];
 
 const VARIED_WITH_SCHEMA: [(Kind, usize); 8] = [
     (Kind::Edit, 8),
-    (Kind::Alter, 5),
+    (Kind::Alter, 3),
     (Kind::Touch, 8),
     (Kind::Plain(Action::Audit), 1),
     (Kind::Plain(Action::HoldSnapshot), 1),
@@ -96,7 +96,13 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, workload: &Workload) ->
             phase = Phase::draw(random, workload);
         }
         let action = if index == 0 { Action::Mark } else { phase.action(random, workload.accounts) };
-        Operation { thread: 1 + below(random, workload.threads) as u8, action }
+        // Builds mostly have the first thread to themselves. Otherwise all threads would soon queue behind one of them.
+        let thread = match action {
+            _ if !workload.changes_schema || chance(random, 100_000) => below(random, workload.threads),
+            Action::Build { .. } => 0,
+            _ => 1 + below(random, workload.threads - 1),
+        };
+        Operation { thread: 1 + thread as u8, action }
     };
     (0..count).map(operation).collect()
 }
@@ -114,9 +120,9 @@ impl Phase {
         Self {
             kinds: Swarm::draw(random, fixed, &varied),
             focus: random.draw() as u8,
-            locks_ppm: choose(random, &[0, 500_000, MILLION]),
+            locks_ppm: choose(random, &[0, 500_000, MILLION, MILLION]),
             serializable_ppm: choose(random, &[0, 300_000, 800_000]),
-            rollbacks_ppm: choose(random, &[50_000, 200_000, 400_000]),
+            rollbacks_ppm: choose(random, &[100_000, 300_000, 500_000]),
         }
     }
 

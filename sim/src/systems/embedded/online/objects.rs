@@ -52,7 +52,7 @@ const fn index(
     Object {
         suffix,
         definition,
-        writes: [Write::Assign("u"), Write::Fill("child")],
+        writes: [Write::Assign("k + 10"), Write::Fill("child")],
         kind: Kind::Index { is_unique: false, query, key },
     }
 }
@@ -70,11 +70,15 @@ pub static INDEXES: [Object; 8] = [
     index("plain", "(v DESC)", ["v", "v >= 0"], |row| Some(row.v)),
     index("hash", "USING hash (v)", ["v", "v IN (0, 1, 2, 3)"], |row| Some(row.v)),
     index("sum", "((u + v))", ["u + v", "u + v > -9"], |row| Some(row.u? + row.v)),
-    index("partial", "(stamp) WHERE v < 2", ["stamp", "stamp >= 0 AND v < 2"], |row| (row.v < 2).then_some(row.stamp)),
+    index("partial", "(stamp) WHERE v <> 2", ["stamp", "stamp >= 0 AND v <> 2"], |row| {
+        (row.v != 2).then_some(row.stamp)
+    }),
     // The build of an index on a function also writes its results into the rows.
     index("function", "(twice(v))", ["twice(v)", "twice(v) >= 0"], |row| Some(2 * row.v)),
     unique("unique", "(u)", ["u", "u > -9"], |row| row.u),
-    unique("some", "((u + 1)) WHERE v > 0", ["u + 1", "u + 1 > -9 AND v > 0"], |row| (row.v > 0).then_some(row.u? + 1)),
+    unique("some", "((u + 1)) WHERE v <> 0", ["u + 1", "u + 1 > -9 AND v <> 0"], |row| {
+        (row.v != 0).then_some(row.u? + 1)
+    }),
     unique("doubled", "(twice(u))", ["twice(u)", "twice(u) > -9"], |row| Some(2 * row.u?)),
 ];
 
@@ -109,10 +113,10 @@ const HAS_PARENT: Kind = Kind::Constraint {
 };
 
 impl Object {
-    /// Half of the numbers give a constraint.
+    /// A quarter of the numbers give a constraint.
     pub fn of(number: u8) -> &'static Self {
-        let objects: &[Self] = if number.is_multiple_of(2) { &CONSTRAINTS } else { &INDEXES };
-        &objects[usize::from(number / 2) % objects.len()]
+        let objects: &[Self] = if number.is_multiple_of(4) { &CONSTRAINTS } else { &INDEXES };
+        &objects[usize::from(number / 4) % objects.len()]
     }
 
     pub fn name(&self) -> String {

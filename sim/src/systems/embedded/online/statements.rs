@@ -104,7 +104,8 @@ impl<'a> Statements<'a> {
     fn add_in_transaction(&mut self, object: &Object, is_index: bool) -> Result<(), Failure> {
         self.begin()?;
         if is_index && self.below(2) == 0 {
-            let [wrong, right] = ["x + 100", "2 * x"].map(define_twice);
+            // The wrong keys lie outside of the range that an audit reads.
+            let [wrong, right] = ["-100 - x", "2 * x"].map(define_twice);
             self.run(&format!("{wrong}; {}; {right}; REINDEX TABLE child", object.add(false)))?;
         } else {
             self.run(&object.add(false))?;
@@ -136,7 +137,7 @@ impl<'a> Statements<'a> {
             self.difference.added.truncate(added);
             self.difference.removed.truncate(removed);
         }
-        if self.below(4) == 0 {
+        if self.below(2) == 0 {
             self.schedule.delay();
         }
         self.run(&journal(self.id))?;
@@ -172,9 +173,9 @@ impl<'a> Statements<'a> {
         match self.below(24) {
             0..5 => violation,
             5..12 => repair,
-            12..14 => Write::Delete(table),
-            14..18 => Write::Fill(table),
-            18 => Write::Upsert(table),
+            12 => Write::Delete(table),
+            13..17 => Write::Fill(table),
+            17 | 18 => Write::Upsert(table),
             19 => Write::MoveKey(table),
             20 => Write::MirrorKeys(table),
             _ => Write::Assign(choose(&mut self.dice, &["u", "NULL", "k + 10", "k + 20"])),

@@ -4,6 +4,7 @@
 //! In some dialogues, triggers keep a checksum of all rows in the table `@sum`. So each change must fire them exactly once.
 
 mod model;
+mod rivals;
 mod statements;
 
 use self::model::{COLUMNS, Model, Violations};
@@ -13,14 +14,16 @@ use crate::systems::sessions::client::{Client, query};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::Scene;
 
-const TRANSACTIONS_PER_STEP: usize = 3;
+const TRANSACTIONS_PER_STEP: usize = 2;
 
-/// How many statements are drawn at most to find a repair.
+/// How many statements are drawn at most to find a repair or a race.
 const TRIES: usize = 40;
 
 struct Dialogue<'s> {
     scene: &'s mut Scene,
     client: Client,
+    /// It takes no locks, so it never waits for the client.
+    rival: Client,
     generator: Generator,
     has_triggers: bool,
 }
@@ -28,6 +31,7 @@ struct Dialogue<'s> {
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let locking = scene.choose(&["on", "off"]);
     let client = scene.connect(&[("implicit_locks", locking), ("enable_seqscan", "off")])?;
+    let rival = scene.connect(&[("implicit_locks", "off")])?;
     let has_triggers = scene.one_in(4);
     let mut generator = Generator::draw(scene, has_triggers);
     let tables = 1 + scene.below(3);
@@ -39,14 +43,19 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         setup.extend(has_triggers.then(|| triggers(scene, table)));
     }
     setup.extend((0..=2 * tables).map(|_| generator.add_constraint(scene, &mut model)));
-    let mut dialogue = Dialogue { scene, client, generator, has_triggers };
+    let mut dialogue = Dialogue { scene, client, rival, generator, has_triggers };
     dialogue.expect_rows(&setup.join("; "), Vec::new())?;
     for _ in 0..usize::from(steps) * TRANSACTIONS_PER_STEP {
         model = dialogue.transaction(&model)?.unwrap_or(model);
+        // With triggers, all writes conflict in `@sum`.
+        if !has_triggers && dialogue.scene.one_in(2) {
+            model = dialogue.race(&model)?.unwrap_or(model);
+        }
     }
     let names: Vec<String> = (0..tables).map(|table| format!("@{table}")).collect();
     dialogue
         .expect_rows(&format!("DROP TABLE @sum, {}; DROP FUNCTION IF EXISTS @add", names.join(", ")), Vec::new())?;
+    dialogue.rival.hang_up()?;
     dialogue.client.hang_up()
 }
 
@@ -86,8 +95,17 @@ fn triggers(scene: &mut Scene, table: usize) -> String {
 }
 
 impl Dialogue<'_> {
+    fn named(&self, sql: &str) -> String {
+        sql.replace('@', &format!("dense{}_", self.scene.id))
+    }
+
     fn ask(&mut self, sql: &str) -> Outcome {
-        outcome(&self.client.ask(&[query(&sql.replace('@', &format!("dense{}_", self.scene.id)))]))
+        outcome(&self.client.ask(&[query(&self.named(sql))]))
+    }
+
+    fn begin(&mut self) -> Result<(), Wrong> {
+        let level = self.scene.choose(&["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]);
+        self.expect_rows(&format!("BEGIN ISOLATION LEVEL {level}; SAVEPOINT s"), Vec::new())
     }
 
     fn expect_rows(&mut self, sql: &str, rows: Vec<Row>) -> Result<(), Wrong> {
@@ -121,8 +139,7 @@ impl Dialogue<'_> {
 
     /// Returns the model after the transaction, if that commits.
     fn transaction(&mut self, committed: &Model) -> Result<Option<Model>, Wrong> {
-        let level = self.scene.choose(&["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]);
-        self.expect_rows(&format!("BEGIN ISOLATION LEVEL {level}; SAVEPOINT s"), Vec::new())?;
+        self.begin()?;
         let (mut model, mut saved) = (committed.clone(), committed.clone());
         for _ in 0..=self.scene.below(5) {
             let Statement { mut sql, after, errors, possible_errors } = self.statement(&model);

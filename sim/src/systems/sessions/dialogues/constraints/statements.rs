@@ -51,23 +51,31 @@ impl Generator {
     }
 
     pub fn statement(&mut self, scene: &mut Scene, before: &Model) -> Statement {
+        if scene.below(20) >= 3 {
+            return self.write(scene, before);
+        }
         let mut after = before.clone();
-        let (mut errors, mut possible_errors) = (Violations::new(), Violations::new());
-        let sql = match scene.below(20) {
-            0..2 => set_constraints(scene, &mut after),
-            2 => {
-                let sql = self.alter(scene, &mut after);
-                possible_errors = &before.all_violations() | &after.all_violations();
-                sql
-            }
-            _ => {
-                let (sql, changes) = self.write(scene, before);
-                errors = after.write(changes);
-                sql
-            }
+        let (sql, possible_errors) = if scene.one_in(3) {
+            (self.alter(scene, &mut after), &before.all_violations() | &after.all_violations())
+        } else {
+            (set_constraints(scene, &mut after), Violations::new())
         };
+        Statement { sql, errors: after.immediate_violations(), after, possible_errors }
+    }
+
+    pub fn write(&self, scene: &mut Scene, before: &Model) -> Statement {
+        let mut after = before.clone();
+        let (sql, changes) = self.changes(scene, before);
+        let mut errors = after.write(changes);
         errors.extend(after.immediate_violations());
-        Statement { sql, after, errors, possible_errors }
+        Statement { sql, after, errors, possible_errors: Violations::new() }
+    }
+
+    /// A new constraint, for a model without pending violations.
+    pub fn addition(&mut self, scene: &mut Scene, before: &Model) -> Statement {
+        let mut after = before.clone();
+        let sql = self.add_constraint(scene, &mut after);
+        Statement { sql, errors: after.all_violations(), after, possible_errors: Violations::new() }
     }
 
     fn value(&self, scene: &mut Scene, column: usize) -> Value {
@@ -81,7 +89,7 @@ impl Generator {
         (format!("({} + 1) % {values}", COLUMNS[column]), rotate)
     }
 
-    fn write(&self, scene: &mut Scene, model: &Model) -> (String, Vec<Change>) {
+    fn changes(&self, scene: &mut Scene, model: &Model) -> (String, Vec<Change>) {
         let [table, other] = [(); 2].map(|()| scene.below(model.tables.len()));
         let [first, second] = [(); 2].map(|()| [0, 1, 2].map(|column| self.value(scene, column)));
         let [column, compared] = [(); 2].map(|()| scene.below(COLUMNS.len()));
@@ -193,7 +201,7 @@ impl Generator {
         let replaced = model.constraints.extract_if(.., is_replaced).next();
         let removal = replaced.map_or_else(String::new, |old| format!(", DROP CONSTRAINT @c{}", old.name));
         self.last_name += 1;
-        let timing = scene.choose(&self.timings);
+        let timing = if is_unique && scene.one_in(3) { Timing::NotDeferrable } else { scene.choose(&self.timings) };
         model.constraints.push(Constraint { name: self.last_name, table, column, rule, timing, is_deferred: None });
         let timing = ["", " DEFERRABLE", " DEFERRABLE INITIALLY DEFERRED"][timing as usize];
         format!("ALTER TABLE @{table} ADD CONSTRAINT @c{} {definition}{timing}{removal}", self.last_name)
