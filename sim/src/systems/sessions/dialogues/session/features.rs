@@ -79,8 +79,37 @@ const FEATURES: [(Feature, usize, usize); 25] = [
 /// After so many requests that the model has refused, the client rolls back.
 const ATTEMPTS: usize = 12;
 
+/// The kind of a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Shape {
+    /// About seven features.
+    Broad,
+    /// Half as many features, in transactions with savepoints. The client reads its settings after each batch.
+    Nested,
+    /// Half as many features, in long batches without BEGIN.
+    Implicit,
+}
+
+impl Shape {
+    pub const CYCLE: [Self; 6] = [Self::Broad, Self::Broad, Self::Nested, Self::Implicit, Self::Nested, Self::Nested];
+
+    /// Adapts the odds and the weight of a feature. `None` leaves it out.
+    fn adapt(self, feature: Feature, odds: usize, weight: usize) -> Option<(usize, usize)> {
+        match (self, feature) {
+            (Self::Broad, _) => Some((odds, weight)),
+            (Self::Implicit, Feature::Transactions | Feature::Savepoints) => None,
+            // These end an implicit transaction early.
+            (Self::Implicit, Feature::Past | Feature::Discard) => Some((odds / 2, weight)),
+            (Self::Implicit, Feature::Rows) | (Self::Nested, Feature::Savepoints) => Some((1, 2 * weight)),
+            (_, Feature::Transactions | Feature::Rows) => Some((odds, weight)),
+            _ => Some((2 * odds, weight)),
+        }
+    }
+}
+
 /// What one step of a dialogue draws from.
 pub struct Mix {
+    shape: Shape,
     features: Vec<Feature>,
     /// Each feature as often as its weight says.
     weighted: Vec<Feature>,
@@ -94,15 +123,17 @@ pub struct Mix {
 }
 
 impl Mix {
-    pub fn draw(scene: &mut Scene, focus: Option<Feature>) -> Self {
+    pub fn draw(scene: &mut Scene, focus: Option<Feature>, shape: Shape) -> Self {
         let (mut features, mut weighted) = (Vec::new(), Vec::new());
         for (feature, odds, weight) in FEATURES {
+            let Some((odds, weight)) = shape.adapt(feature, odds, weight) else { continue };
             if scene.one_in(odds) || focus == Some(feature) {
                 features.push(feature);
                 weighted.extend(std::iter::repeat_n(feature, weight * (1 + scene.below(2))));
             }
         }
         Self {
+            shape,
             features,
             weighted,
             settings: [settings::draw_setting(scene), settings::draw_setting(scene)],
@@ -111,13 +142,25 @@ impl Mix {
                 scene.choose(&[TableName::Unqualified, TableName::Public, TableName::Other]),
             ],
             interleaves: scene.one_in(3),
-            longest_batch: scene.choose(&[1, 3, 6]),
+            longest_batch: if shape == Shape::Implicit { 6 } else { scene.choose(&[1, 3, 6]) },
             error_odds: scene.choose(&[2, 5, 12]),
         }
     }
 
     pub fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// Reads the settings that the step can change.
+    pub fn audit(&self) -> Option<Batch> {
+        let reads = [
+            (Feature::Settings, Setting::Show(self.settings)),
+            (Feature::Routines, Setting::Show(self.settings)),
+            (Feature::Roles, Setting::ShowUsers),
+        ];
+        let reads = reads.into_iter().filter(|(feature, _)| self.shape == Shape::Nested && self.has(*feature));
+        let commands: Vec<Command> = reads.map(|(_, read)| Command::Statement(Statement::Setting(read))).collect();
+        (!commands.is_empty()).then_some(Batch::Query(commands))
     }
 
     pub fn draw_batch(&self, scene: &mut Scene, model: &Model) -> Batch {
@@ -155,6 +198,7 @@ impl Mix {
         let session = &model.session;
         let has_begun = session.transaction.block == Block::Explicit;
         let statement = match scene.choose(&self.weighted) {
+            _ if has_begun && self.shape == Shape::Implicit => Statement::Control(Control::Commit),
             Feature::Cursors => return cursors::draw_cursor(scene, self, session),
             Feature::Portals => return cursors::draw_portal(scene, self, session),
             Feature::Prepared => return prepared::draw(scene, self, session),

@@ -27,7 +27,7 @@ mod transactions;
 use engine_postgres::message::Status;
 
 pub use self::features::Feature;
-use self::features::Mix;
+use self::features::{Mix, Shape};
 use self::model::{Model, Session};
 use self::request::{Batch, Command, Ending, Request};
 use self::statement::Statement;
@@ -61,8 +61,8 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Option<Feature>) -> Result<(), 
     let (clients, sessions) = connected?.into_iter().unzip();
     let model = Model::new(sessions, node.borrow().position());
     let mut dialogue = Dialogue { scene, model, clients, observer, observed_writes: 0 };
-    for _ in 0..steps {
-        let mix = Mix::draw(dialogue.scene, focus);
+    for shape in Shape::CYCLE.into_iter().cycle().take(steps.into()) {
+        let mix = Mix::draw(dialogue.scene, focus, shape);
         (0..BATCHES_PER_STEP).try_for_each(|_| dialogue.take_turn(&mix))?;
     }
     dialogue.end()
@@ -89,7 +89,8 @@ impl Dialogue<'_> {
             self.lose_conflict()?;
         }
         let batch = mix.draw_batch(self.scene, &self.model);
-        self.send(&batch)
+        self.send(&batch)?;
+        mix.audit().map_or(Ok(()), |audit| self.send(&audit))
     }
 
     fn choose_speaker(&mut self, mix: &Mix) {
