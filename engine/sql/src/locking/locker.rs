@@ -220,6 +220,8 @@ impl Locker {
         probe!("a statement runs again after its request for locks");
         txn.rollback_to(progress.start.expect("the run was prepared"));
         txn.take_locks(false).begin_again();
+// There may be no next run: a node answers with the result of an earlier attempt if that has committed.
+progress.advisory = None;
         Ok(Next::Again)
     }
 
@@ -379,4 +381,23 @@ fn is_within(locks: &[Lock], granted: &[Lock]) -> bool {
             let granted: BTreeSet<&Lock> = granted.iter().collect();
             locks.iter().all(|lock| granted.contains(lock))
         }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use engine_storage::Memory;
+
+    #[test]
+    fn a_run_that_is_undone_leaves_no_advisory_lock() {
+        let mut store = Store::new(Memory::new()).unwrap();
+        let (mut locker, mut txn) = (Locker::new(1), Txn::new(0, Isolation::ReadCommitted, false));
+        locker.prepare_alone(&mut txn, true);
+        txn.take_locks(true).attempt.session = Some(vec![Lock::new([space::ADVISORY], Mode::Exclusive)]);
+        assert!(matches!(locker.ran(&txn, None), Ok(Next::Ask(_))));
+        store.commit(1, [], []).unwrap();
+        let next = locker.answered(Answer::Granted(1), &mut txn, &store, &Variables::default());
+        assert!(matches!(next, Ok(Next::Again)));
+        assert_eq!(locker.release(None, true), Some(Request::Keep { keep: 0, locks: Vec::new(), session: None }));
+    }
 }
