@@ -220,8 +220,8 @@ impl Locker {
         probe!("a statement runs again after its request for locks");
         txn.rollback_to(progress.start.expect("the run was prepared"));
         txn.take_locks(false).begin_again();
-// There may be no next run: a node answers with the result of an earlier attempt if that has committed.
-progress.advisory = None;
+        // There may be no next run: a node answers with the result of an earlier attempt if that has committed.
+        progress.advisory = None;
         Ok(Next::Again)
     }
 

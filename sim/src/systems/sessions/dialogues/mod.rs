@@ -71,12 +71,12 @@ impl Topic {
         (Self::Privileges, 1),
         (Self::Queries, 2),
         (Self::Queues, 4),
-        (Self::Races, 10),
+        (Self::Races, 4),
         (Self::Schemas, 4),
         (Self::Startup, 1),
         (Self::Transactions, 5),
         (Self::Values, 1),
-        (Self::Versions, 8),
+        (Self::Versions, 6),
         (Self::Waits, 5),
     ];
 

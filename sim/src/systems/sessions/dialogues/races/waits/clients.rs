@@ -156,15 +156,20 @@ impl Round<'_> {
 
     fn send_next(&mut self, client: ClientId) -> Result<(), Wrong> {
         let is_alone = self.network == Network::Calm && self.sessions.values().all(|session| session.pending.is_none());
-        let commits = self.with_session(client, |round, session| {
+        let rarity = self.with_session(client, |round, session| {
             let command = round.draw_command(session);
             round.execute(session, &command.sql(round.schema));
+            let writes = command.statement().is_some_and(|statement| !matches!(statement, Statement::Select { .. }));
+            // The most can go wrong in the middle of a commit.
+            let rarity = match &session.open {
+                _ if round.cluster.nodes.len() == 1 => 60,
+                Some(open) if matches!(command, Command::Commit) && open.data.has_changes() => 1,
+                None if writes => 5,
+                _ => 40,
+            };
             if let Some(open) = &mut session.open {
-                open.has_written |=
-                    command.statement().is_some_and(|statement| !matches!(statement, Statement::Select { .. }));
+                open.has_written |= writes;
             }
-            let commits =
-                matches!(command, Command::Commit) && session.open.as_ref().is_some_and(|open| open.data.has_changes());
             let sent = round.latest().position;
             let (blockers, is_cancelled, committed) = Default::default();
             session.pending = Some(Pending {
@@ -177,18 +182,10 @@ impl Round<'_> {
                 is_cancelled,
                 committed,
             });
-            commits
+            rarity
         });
-        // The most can go wrong in the middle of a commit.
-        let rarity = if self.cluster.nodes.len() == 1 {
-            60
-        } else if commits {
-            2
-        } else {
-            25
-        };
         if self.scene.one_in(rarity) {
-            let deliveries = self.scene.below(20);
+            let deliveries = self.scene.below(20).saturating_sub(4);
             self.deliver(deliveries)?;
             self.disturb(self.sessions[&client].node)?;
         }

@@ -124,7 +124,10 @@ impl Round<'_> {
     pub fn disturb(&mut self, node: u8) -> Result<(), Wrong> {
         self.forget_circumstances();
         self.network = self.network.max(Network::Delayed);
-        let other = self.draw_node();
+        let mut other = self.draw_node();
+        if self.cluster.node(other).raft().leader() == Some(other) {
+            other = self.draw_node();
+        }
         if !self.loses_locks || !self.scene.one_in(3) {
             self.cluster.end_hold();
             self.cluster.hold = Some((self.scene.choose(&[node, node, other]), self.scene.choose(&TRAFFIC)));
