@@ -105,7 +105,8 @@ fn run(seed: u64) -> Verdict {
     if acts("lost-write", seed) {
         return Verdict::Safety(finding("durability", "lost-write", format!("the key <img {seed}> is gone")));
     }
-    Verdict::Pass
+    let checker = ["append", "bank", "queue"].into_iter().find(|checker| acts(checker, seed));
+    checker.map_or(Verdict::Pass, |checker| Verdict::Safety(finding(checker, "stale", "an old value was read".into())))
 }
 
 fn depth(left: u64) -> u64 {

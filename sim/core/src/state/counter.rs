@@ -52,6 +52,10 @@ impl Counters {
         self.0.entry(name.into()).or_default().add(writer, amount);
     }
 
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     pub fn totals(&self) -> BTreeMap<String, u64> {
         self.0.iter().map(|(name, counter)| (name.clone(), counter.total())).collect()
     }

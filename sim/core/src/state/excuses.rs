@@ -1,13 +1,15 @@
 //! The file of excuses, which names the groups that do not fail a sweep.
 //!
 //! Each line is `GROUP # REASON`, with the id or the whole name of a group. There are no patterns, because a pattern would also
-//! excuse the next bug.
+//! excuse the next bug. So would the id or the name of a broad symptom, whose groups need a line for each signature instead.
 
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use commands::files;
 
+use super::group::Group;
+use super::review::GroupRow;
 use crate::hardware::spelling::suggest;
 
 #[derive(Default)]
@@ -38,16 +40,34 @@ impl Excuses {
         Ok(Self(excuses))
     }
 
-    pub(super) fn reason(&self, id: &str, name: &str) -> Option<&str> {
-        self.0.iter().find(|excuse| excuse.group == id || excuse.group == name).map(|excuse| excuse.reason.as_str())
+    fn find(&self, key: &str) -> Option<&str> {
+        self.0.iter().find(|excuse| excuse.group == key).map(|excuse| excuse.reason.as_str())
     }
 
-    /// Names the excuses that excuse nothing. That is no error, because a young state may not have met their groups yet. The lists
-    /// have the ids and the names of groups.
-    pub(super) fn warnings(&self, open: &[&str], closed: &[&str]) -> Vec<String> {
+    /// Why a whole group is excused.
+    pub(super) fn reason(&self, id: &str, group: &Group) -> Option<&str> {
+        if group.symptom.is_broad() {
+            group.failures.names().map(|signature| self.find(signature)).collect::<Option<Vec<_>>>()?.pop()
+        } else {
+            self.find(id).or_else(|| self.find(&group.symptom.name()))
+        }
+    }
+
+    /// Whether one failure of a group is excused.
+    pub(super) fn covers(&self, id: &str, group: &Group, signature: &str) -> bool {
+        if group.symptom.is_broad() { self.find(signature).is_some() } else { self.reason(id, group).is_some() }
+    }
+
+    /// Names the excuses that excuse nothing. That is no error, because a young state may not have met their groups yet.
+    pub(super) fn warnings(&self, rows: &[GroupRow]) -> Vec<String> {
+        let [open, closed] = [true, false].map(|is_open| {
+            rows.iter().filter(|row| row.is_open() == is_open).flat_map(GroupRow::excuse_keys).collect::<Vec<_>>()
+        });
         let warning = |Excuse { place, group, .. }: &Excuse| {
             if closed.contains(&group.as_str()) {
                 format!("{place}: `{group}` is no longer seen, and its excuse would hide its return")
+            } else if let Some(row) = rows.iter().find(|row| row.id == *group || row.name == *group) {
+                format!("{place}: `{group}` would excuse other bugs too; write a line for each of {}", row.excuse_keys().join(", "))
             } else if open.is_empty() {
                 format!("{place}: there is no group `{group}`")
             } else {

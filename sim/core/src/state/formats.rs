@@ -46,7 +46,10 @@ impl GroupRow {
         let seed = |signature| self.seeds.get(signature).map(|seed| format!(" (seed {seed})")).unwrap_or_default();
         self.signatures
             .iter()
-            .map(|(signature, count)| format!("{} × {signature}{}", number(*count), seed(signature)))
+            .map(|(signature, count)| match count {
+0 => format!("{signature} (in a replay)"),
+_ => format!("{} × {signature}{}", number(*count), seed(signature)),
+})
             .collect()
     }
 
@@ -57,7 +60,7 @@ impl GroupRow {
         if !self.is_open() {
             return text;
         }
-        if self.signatures.len() > 1 {
+        if self.is_broad || self.signatures.len() > 1 {
             detail.row(&mut text, "seen as", &self.signature_lines().join("; "), 3);
         }
         detail.row(&mut text, "example", &format!("seed {}: {}", self.seed, self.message()), 2);

@@ -1,5 +1,8 @@
 //! A group: the failures with one [`Symptom`], and the smallest trace among them.
 //!
+//! A [broad](Symptom::is_broad) symptom can have several groups. Signatures that first appear in one sweep probably have one cause,
+//! and share a group. A signature that appears later begins another one, so that it is new and gets its own trace.
+//!
 //! A group is *open* until a sweep replays it without a failure. That sweep clears only the sightings that it knows of. So if one
 //! shard clears a group while another finds it with a new seed, the merged group is open.
 
@@ -97,6 +100,11 @@ impl Group {
 
     pub fn is_open(&self) -> bool {
         self.sightings.is_ahead_of(&self.cleared)
+    }
+
+    /// Whether a failure with the symptom of this group is nothing new to it.
+    pub fn knows(&self, signature: &str) -> bool {
+        !self.symptom.is_broad() || self.failures.names().any(|known| known == signature)
     }
 
     /// Whether a revision was swept between the first and the last sighting.

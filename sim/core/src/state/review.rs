@@ -51,6 +51,8 @@ pub(super) enum Status {
 pub(super) struct GroupRow {
     pub id: String,
     pub name: String,
+    #[serde(skip)]
+    pub is_broad: bool,
     pub status: Status,
     pub excuse: Option<String>,
     pub count: u64,
@@ -100,8 +102,9 @@ impl GroupRow {
                 (true, false) => Status::Known,
                 (false, _) => Status::NoLongerSeen,
             },
-            excuse: excuses.reason(id, &name).map(String::from),
+            excuse: excuses.reason(id, group).map(String::from),
             name,
+            is_broad: group.symptom.is_broad(),
             count,
             played,
             rate: count as f64 / played.max(1) as f64,
@@ -119,6 +122,11 @@ impl GroupRow {
 
     pub fn is_open(&self) -> bool {
         self.status != Status::NoLongerSeen
+    }
+
+    /// What the file of excuses may name.
+    pub fn excuse_keys(&self) -> Vec<&str> {
+        if self.is_broad { self.signatures.keys().map(String::as_str).collect() } else { vec![&self.id, &self.name] }
     }
 
     pub fn fails_the_sweep(&self) -> bool {
@@ -142,13 +150,6 @@ impl Review {
             let closed_after = (!group.is_open()).then(|| Reverse(state.groups[&group.id].last.unix_ms));
             (!group.fails_the_sweep(), group.status, closed_after, Reverse(group.count))
         });
-        let names = |is_open: bool| -> Vec<&str> {
-            groups
-                .iter()
-                .filter(|group| group.is_open() == is_open)
-                .flat_map(|group| [&*group.id, &*group.name])
-                .collect()
-        };
         let revisions = state.revisions.iter().map(|(name, revision)| RevisionRow {
             revision: name.clone(),
             unix_ms: revision.unix_ms.max,
@@ -165,7 +166,7 @@ impl Review {
             played,
             exit_code: 0,
             problems: Vec::new(),
-            warnings: excuses.warnings(&names(true), &names(false)),
+            warnings: excuses.warnings(&groups),
             groups,
             revisions: revisions.collect(),
             checks: state.coverage.checks.totals(),

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::verdict::{Finding, Verdict};
 use crate::worker;
 
+const WRONG_ANSWER: &str = "safety/wrong-answer";
+const UNEXPECTED_ERROR: &str = "safety/unexpected-error";
+
 /// The checkers that judge what clients have read.
 const HISTORY_CHECKERS: [&str; 14] = [
     "aborted-reads",
@@ -48,9 +51,9 @@ impl Symptom {
     pub fn of(outcome: &Verdict) -> Option<Self> {
         let Finding { checker, anomaly, message, evidence, .. } = outcome.finding()?;
         let kind = match outcome {
-            Verdict::Safety(_) if HISTORY_CHECKERS.contains(&checker.as_str()) => "safety/wrong-answer".into(),
+            Verdict::Safety(_) if HISTORY_CHECKERS.contains(&checker.as_str()) => WRONG_ANSWER.into(),
             // The anomaly is the code of an unexpected error, which depends on the statement that has met the bug.
-            Verdict::Safety(_) if checker == "errors" => "safety/unexpected-error".into(),
+            Verdict::Safety(_) if checker == "errors" => UNEXPECTED_ERROR.into(),
             _ => format!("{}/{checker}/{anomaly}", outcome.class()),
         };
         // What a worker has printed may be of earlier universes.
@@ -83,6 +86,11 @@ impl Symptom {
             words: words(parts.nth(1).unwrap_or_default()),
             line: Some(line),
         })
+    }
+
+    /// Whether many bugs have this symptom. Then its groups are told apart, and excused, by their signatures.
+    pub fn is_broad(&self) -> bool {
+        [WRONG_ANSWER, UNEXPECTED_ERROR].contains(&self.kind.as_str())
     }
 
     pub fn name(&self) -> String {

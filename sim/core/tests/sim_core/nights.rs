@@ -202,6 +202,21 @@ fn an_excused_group_neither_fails_nor_ends_a_sweep() {
 }
 
 #[test]
+fn a_later_kind_of_wrong_answer_is_new_and_not_excused() {
+    let place = Place::new();
+    let night = |bugs: &str, end: u64, code: i32| {
+        place.run(bugs, &format!("sweep --state s --seeds 0..{end} --excuses excuses --reports 0"), code)
+    };
+    let (old, all) = ("append:7,bank:11", "append:7,bank:11,queue:13");
+    place.write("excuses", "safety/wrong-answer # too broad\nsafety/append/stale # known\n");
+    assert_has(&night(old, 20, 1), &["new=1 known=0 excused=0", "would excuse other bugs"]);
+    place.write("excuses", "safety/append/stale # known\nsafety/bank/stale # known\n");
+    assert_has(&night(old, 40, 0), &["new=0 known=1 excused=1"]);
+    assert_has(&night(all, 60, 1), &["new=1 known=1 excused=1", "safety/queue/stale (seed 51)"]);
+    assert_has(&night(all, 80, 1), &["new=0 known=2 excused=1"]);
+}
+
+#[test]
 fn a_damaged_or_unfit_directory_is_an_error_that_names_it() {
     let place = Place::new();
     let sweep = "sweep --seeds 0..10 --state s";

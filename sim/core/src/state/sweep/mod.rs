@@ -159,7 +159,7 @@ impl<'a> Jobs<'a> {
             let is_like_group =
                 is_like_example || sighting.symptom.is_like(symptom) || sighting.symptom.is_same(symptom);
             // Only the example itself can show that a panic has moved. A neighbour may have met another one with the same words.
-            if is_like_group && (attempt == 0 || symptom.line.is_none()) {
+            if is_like_group && group.knows(&run.outcome.signature()) && (attempt == 0 || symptom.line.is_none()) {
                 return self.session().add_to_group(id, Sighting { is_kept_trace, ..sighting });
             }
             // A shrunk trace often tests nothing once its bug is repaired.

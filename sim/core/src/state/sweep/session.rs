@@ -139,7 +139,7 @@ impl<'a> Session<'a> {
             if matches!(source, Source::Seed(_)) {
                 group.note_seed(run.outcome.signature(), seed);
             }
-            let is_excused = excuses.reason(&id, &group.symptom.name()).is_some();
+            let is_excused = excuses.covers(&id, group, &run.outcome.signature());
             self.failed += u64::from(!is_excused);
         }
         let state = &mut self.directory.state;
@@ -169,21 +169,25 @@ impl<'a> Session<'a> {
 
     /// Returns the id of its group.
     fn add_failure(&mut self, mut sighting: Sighting) -> anyhow::Result<String> {
+        let signature = sighting.outcome.signature();
         let (groups, symptom) = (&self.directory.state.groups, &mut sighting.symptom);
         let of_its_kind = groups.values().filter(|group| group.is_open() && group.symptom.kind == symptom.kind);
-        if symptom.line.is_none() && self.group_of(symptom).is_none() && of_its_kind.count() >= MOST_GROUPS_OF_A_KIND {
+        if symptom.line.is_none() && self.group_of(symptom, &signature).is_none() && of_its_kind.count() >= MOST_GROUPS_OF_A_KIND {
             symptom.words.clear();
         }
-        let id = self.group_of(symptom).unwrap_or_else(|| self.new_id(symptom));
+        let id = self.group_of(symptom, &signature).unwrap_or_else(|| self.new_id(symptom));
         self.add_to_group(&id, sighting)?;
         Ok(id)
     }
 
     /// The line of a group is certain once this sweep has seen it. Any other group may have moved, and the nearest one is taken.
-    fn group_of(&self, symptom: &Symptom) -> Option<String> {
+    fn group_of(&self, symptom: &Symptom, signature: &str) -> Option<String> {
         let distance = |group: &Group| {
             let lines = group.symptom.line.unwrap_or(0).abs_diff(symptom.line.unwrap_or(0));
-            if group.last == self.stamp {
+            if !group.knows(signature) {
+                // Only the sweep that finds a group adds signatures to it, and only those that no other group has.
+                (group.first == self.stamp && group.symptom.is_same(symptom)).then_some(u64::MAX)
+            } else if group.last == self.stamp {
                 group.symptom.is_same(symptom).then_some(0)
             } else {
                 group.symptom.is_like(symptom).then_some(1 + u64::from(lines))
@@ -223,13 +227,16 @@ impl<'a> Session<'a> {
         }
         let new = || Group::new(symptom.clone(), example.clone(), &self.stamp);
         let group = self.directory.state.groups.entry(id.into()).or_insert_with(new);
+        if symptom.is_broad() {
+            group.failures.add(&example.outcome.signature(), &self.writer, 0);
+        }
         group.sightings.add(&self.writer, 1);
         group.symptom.line = symptom.line;
         group.last.clone_from(&self.stamp);
         if is_better || is_kept_trace {
             group.example = example;
         }
-        if is_first_of_sweep && self.plan.excuses.reason(id, &group.symptom.name()).is_none() {
+        if is_first_of_sweep && self.plan.excuses.reason(id, group).is_none() {
             let verdict = group.example.outcome.line_at(seed, &self.stamp.revision);
             let replay = replay_command(&self.directory.path, id, &group.example);
             self.progress.aside(|| (self.plan.announce)(&format!("{verdict} group={id} | replay: {replay}")));
