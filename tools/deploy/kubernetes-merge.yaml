@@ -1,35 +1,25 @@
-# Merges what the pods of kubernetes-job.yaml have left. Its exit code is that of the whole night.
+# Merges what the pods of kubernetes-job.yaml have left. Its exit code is that of the whole sweep.
 apiVersion: batch/v1
-kind: CronJob
+kind: Job
 metadata:
   name: sweep-merge
 spec:
-  schedule: "0 4 * * *"
-  timeZone: Etc/UTC
-  concurrencyPolicy: Forbid
-  jobTemplate:
+  backoffLimit: 0
+  activeDeadlineSeconds: 3600
+  template:
     spec:
-      backoffLimit: 0
-      activeDeadlineSeconds: 3600
-      template:
-        spec:
-          restartPolicy: Never
-          containers:
-            - name: sim
-              image: registry.example.org/orrery-sim:latest
-              workingDir: /results
-              command: [sh, -c]
-              args:
-                - |
-                  sim merge --state state shards/* --excuses "$EXCUSES" --junit junit.xml
-                  code=$?
-                  # An old shard would hide that it has not run in the next night.
-                  case $code in [013-7]) rm -r shards ;; esac
-                  exit "$code"
-              env:
-                - { name: EXCUSES, value: /etc/sim/excuses.txt }
-              volumeMounts:
-                - { name: results, mountPath: /results }
-          volumes:
-            - name: results
-              persistentVolumeClaim: { claimName: sweep-results }
+      restartPolicy: Never
+      containers:
+        - name: sim
+          image: registry.example.org/orrery-sim:latest
+          command: [sh, -c]
+          args:
+            - >-
+              cd "$RESULTS" && exec sim merge shard-*.json --out sweep.json --junit junit.xml
+          env:
+            - { name: RESULTS, value: /results }
+          volumeMounts:
+            - { name: results, mountPath: /results }
+      volumes:
+        - name: results
+          persistentVolumeClaim: { claimName: sweep-results }

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Sweeps on Kubernetes now. Waits for the end, prints the summary, and exits with the exit code of the whole sweep.
 #
-#   tools/deploy/kubernetes.sh [kubectl options...]                        the two jobs of a night, from their CronJobs
+#   tools/deploy/kubernetes.sh [kubectl options...]                        the seeds that kubernetes-job.yaml names, without a state
+#   tools/deploy/kubernetes.sh --nightly [kubectl options...]              the two jobs of a night, from their CronJobs
 #   tools/deploy/kubernetes.sh --pull-request IMAGE [kubectl options...]   a short sweep of this image
 set -eu
 cd "$(dirname "$0")"
@@ -30,10 +31,18 @@ if [ "${1:-}" = --pull-request ]; then
   kubectl "$@" delete --ignore-not-found --cascade=foreground job "$job"
   sed "s|^  name: .*|  name: $job|; s|image: .*|image: $image|" kubernetes-pull-request.yaml | kubectl "$@" create -f -
   await_job "$@"
-else
-  for job in sweep sweep-merge; do
+elif [ "${1:-}" = --nightly ]; then
+  shift
+  for job in nightly nightly-merge; do
     kubectl "$@" delete --ignore-not-found --cascade=foreground job "$job"
     kubectl "$@" create job --from="cronjob/$job" "$job"
+    await_job "$@"
+  done
+else
+  for file in kubernetes-job.yaml kubernetes-merge.yaml; do
+    job=$(sed -n 's/^  name: //p' "$file")
+    kubectl "$@" delete --ignore-not-found --cascade=foreground -f "$file"
+    kubectl "$@" create -f "$file"
     await_job "$@"
   done
 fi

@@ -67,7 +67,10 @@ impl Excuses {
             if closed.contains(&group.as_str()) {
                 format!("{place}: `{group}` is no longer seen, and its excuse would hide its return")
             } else if let Some(row) = rows.iter().find(|row| row.id == *group || row.name == *group) {
-                format!("{place}: `{group}` would excuse other bugs too; write a line for each of {}", row.excuse_keys().join(", "))
+                format!(
+                    "{place}: `{group}` would excuse other bugs too; write a line for each of {}",
+                    row.excuse_keys().join(", ")
+                )
             } else if open.is_empty() {
                 format!("{place}: there is no group `{group}`")
             } else {

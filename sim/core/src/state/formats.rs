@@ -47,9 +47,9 @@ impl GroupRow {
         self.signatures
             .iter()
             .map(|(signature, count)| match count {
-0 => format!("{signature} (in a replay)"),
-_ => format!("{} × {signature}{}", number(*count), seed(signature)),
-})
+                0 => format!("{signature} (in a replay)"),
+                _ => format!("{} × {signature}{}", number(*count), seed(signature)),
+            })
             .collect()
     }
 

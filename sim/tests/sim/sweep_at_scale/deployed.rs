@@ -16,10 +16,10 @@ fn deployed(name: &str) -> Value {
     serde_saphyr::from_str(&std::fs::read_to_string(path_of(name)).unwrap()).unwrap()
 }
 
-/// Puts the excuses into a place, and a `sim` whose sweeps play small universes and end before a seed.
+/// Puts the excuses into a place, and a `sim` whose sweeps play small universes and end before a seed, unless they have a range.
 fn install(place: &Place, universes: [&str; 4], end: u64) {
     let (program, options) = (crate::program::program().display().to_string(), universes.join(" "));
-    let options = format!("{options} --reports=0 --seeds=0..{end}");
+    let options = format!("{options} --reports=0 $(echo \"$*\" | grep -q -e --seeds || echo --seeds=0..{end})");
     place.write("sim", format!("#!/bin/sh\n[ \"$1\" != sweep ] || set -- \"$@\" {options}\nexec '{program}' \"$@\"\n"));
     std::fs::set_permissions(place.0.join("sim"), std::fs::Permissions::from_mode(0o755)).unwrap();
     std::fs::copy(path_of("excuses.txt"), place.0.join("excuses.txt")).unwrap();
@@ -105,33 +105,53 @@ fn run_pod(place: &Place, name: &str, index: u64) -> Output {
 #[test]
 fn the_kubernetes_jobs_sweep_two_nights_and_a_pull_request() {
     let place = Place::new("kubernetes");
-    let shards = job("job")["completions"].as_u64().unwrap();
-    assert_eq!(job("job")["parallelism"], shards);
+    let shards = job("nightly")["completions"].as_u64().unwrap();
+    assert_eq!(job("nightly")["parallelism"], shards);
     install(&place, QUIET, shards);
     for index in 0..shards {
-        shown(&run_pod(&place, "job", index), 0);
+        shown(&run_pod(&place, "nightly", index), 0);
     }
-    assert_eq!(field(&shown(&run_pod(&place, "merge", 0), 0), "played"), shards.to_string());
+    assert_eq!(field(&shown(&run_pod(&place, "nightly-merge", 0), 0), "played"), shards.to_string());
     install(&place, QUIET, shards + 1);
     assert_eq!(field(&shown(&run_pod(&place, "pull-request", 0), 0), "played"), "1");
     // In the second night, only one pod runs.
-    shown(&run_pod(&place, "job", 0), 0);
-    let merged = shown(&run_pod(&place, "merge", 0), 1);
+    shown(&run_pod(&place, "nightly", 0), 0);
+    let merged = shown(&run_pod(&place, "nightly-merge", 0), 1);
     assert!(merged.contains("missing shards: 2/") && field(&merged, "played") == "1", "{merged}");
 
     // A pod fails if its sweep cannot run, as with other options, but not if it finds a failure.
     install(&place, SMALL, 40);
-    shown(&run_pod(&place, "job", 0), 1);
+    shown(&run_pod(&place, "nightly", 0), 1);
     run_script(&place, "rm -r state shards", &[]);
-    assert!(shown(&run_pod(&place, "job", some_vacuous().0 % shards), 0).contains("FAIL sweep"));
+    assert!(shown(&run_pod(&place, "nightly", some_vacuous().0 % shards), 0).contains("FAIL sweep"));
+}
+
+/// Asserts that a merge has the digest of the seeds 0..20 on one machine.
+fn assert_twenty(place: &Place, merge: &Output) {
+    assert_eq!(field(&shown(merge, 0), "digest"), field(&place.sweep(0, QUIET, &["--seeds", "0..20"]), "digest"));
+}
+
+#[test]
+fn the_kubernetes_jobs_sweep_a_range() {
+    let place = Place::new("kubernetes-range");
+    install(&place, QUIET, 0);
+    let run = |name: &str, index: u64| {
+        let (specification, index) = (job(name), index.to_string());
+        let script = specification["template"]["spec"]["containers"][0]["args"][0].as_str().unwrap();
+        run_script(&place, script, &[("SEEDS", "0..20"), ("RESULTS", "."), ("JOB_COMPLETION_INDEX", &index)])
+    };
+    for index in 0..job("job")["completions"].as_u64().unwrap() {
+        shown(&run("job", index), 0);
+    }
+    assert_twenty(&place, &run("merge", 0));
 }
 
 /// A mock of `kubectl` that keeps jobs as files. The first request for a job's status finds it running, the second one
 /// fails, and the third one finds it ended. The file `code` holds the exit code of the merge, whose log is its number.
 const KUBECTL: &str = r#"#!/bin/sh
-cd "$(dirname "$0")"
 for job; do :; done
-if [ "$job" = - ]; then job=$(tee manifest | sed -n 's/^  name: //p'); fi
+case $job in - | *.yaml) job=$(cat "$job" | tee "$(dirname "$0")/manifest" | sed -n 's/^  name: //p') ;; esac
+cd "$(dirname "$0")"
 echo "$*" >>calls
 shift
 case "$*" in
@@ -169,6 +189,8 @@ fn the_kubernetes_script_tells_the_verdict_of_the_new_sweep() {
         assert_eq!(shown.lines().last().unwrap(), format!("merge {merge}"));
     }
     place.write("code", "7");
+    shown(&run_script(&place, &format!("{} --nightly --namespace=sweeps", script.display()), &[]), 7);
+    assert!(place.read("calls").contains("--from=cronjob/nightly-merge"));
     shown(
         &run_script(&place, &format!("{} --pull-request example/sim:7 --namespace=sweeps", script.display()), &[]),
         7,
@@ -209,4 +231,6 @@ exit "${code:-0}"
             assert_eq!(field(&shown(&output, 0), "played"), "4");
         }
     }
+    assert_twenty(&place, &run_script(&place, &format!("{} 0..20 4 range", path_of("slurm.sh").display()), &[]));
+    assert!(place.0.join("range/sweep.json").exists());
 }

@@ -172,7 +172,10 @@ impl<'a> Session<'a> {
         let signature = sighting.outcome.signature();
         let (groups, symptom) = (&self.directory.state.groups, &mut sighting.symptom);
         let of_its_kind = groups.values().filter(|group| group.is_open() && group.symptom.kind == symptom.kind);
-        if symptom.line.is_none() && self.group_of(symptom, &signature).is_none() && of_its_kind.count() >= MOST_GROUPS_OF_A_KIND {
+        if symptom.line.is_none()
+            && self.group_of(symptom, &signature).is_none()
+            && of_its_kind.count() >= MOST_GROUPS_OF_A_KIND
+        {
             symptom.words.clear();
         }
         let id = self.group_of(symptom, &signature).unwrap_or_else(|| self.new_id(symptom));
