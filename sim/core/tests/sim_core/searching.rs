@@ -57,6 +57,14 @@ fn a_bug_is_found_replayed_and_shrunk() {
 }
 
 #[test]
+fn a_scenario_that_is_not_deterministic_shrinks() {
+    let options = shrink::Options { jobs: 1, time_limit: Duration::from_mins(1), steps: None, progress: false };
+    let small = shrink::shrink::<Counter>(&Counter::draw(1, &Bug::Nondeterminism), &options).unwrap();
+    assert_eq!(small.report.outcome.class(), "determinism");
+    assert!(small.scenario.operations().count() < 5, "{:?}", small.scenario);
+}
+
+#[test]
 fn a_panic_ends_only_its_own_universe() {
     let summary = swept(Bug::Panic, "1/1", 0, tempfile::tempdir().unwrap().path());
     assert_eq!((summary.exit_code(false), summary.failures.len()), (7, 40));

@@ -31,6 +31,10 @@ fn the_tutorial_finds_shrinks_and_shows_the_mistake() {
     for line in ["0.291166 s    n3 → n2: Store(1, (1, 16))", "0.391547 s  request 4 is answered: Value(0)"] {
         assert!(story.contains(line), "the tutorial quotes `{line}`:\n{story}");
     }
+    assert!(story.contains("\nsuspects, from "), "{story}");
+    let verified = json(&run(&directory, "verify failures/register-33.min.json --neighbours 10 --json", 1));
+    assert_eq!(verified["before"]["neighbours"]["reseeded"]["played"], 20);
+    assert_eq!(verified["now"]["neighbours"]["reduced"]["played"], 5);
     let replay = json(&run(&directory, "replay failures/register-33.min.json --json", 1));
     assert_eq!(replay["same_digest"], true);
     assert!(fs::read_to_string(directory.path().join("failures/register-33.html")).unwrap().contains("found by"));
