@@ -38,7 +38,7 @@ pub(super) struct Verify {
     /// The trace. A shrunk one is much faster
     pub path: PathBuf,
     /// How many neighbours to play
-    #[arg(long, value_name = "COUNT", default_value_t = 400)]
+    #[arg(long, value_name = "COUNT", default_value_t = 2_000)]
     neighbours: u32,
     /// Start no neighbour after this many seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
@@ -147,7 +147,7 @@ impl Verify {
                 }
                 Conclusion::Fail
             }
-            None if tally.has_pass || (self.neighbours == 0 && own.outcome.is_pass()) => Conclusion::Pass,
+            None if tally.has_pass || (self.neighbours == 0 && counts_as_pass(&own, &trace.outcome)) => Conclusion::Pass,
             None => Conclusion::CannotTell,
         };
         let now = Runs {
@@ -182,7 +182,7 @@ impl Verify {
         for (index, (is_reduced, run)) in runs.enumerate() {
             progress.advance(1);
             *tally.outcomes.entry(run.outcome.signature()).or_default() += 1;
-            tally.has_pass |= run.outcome.is_pass();
+            tally.has_pass |= counts_as_pass(&run, recorded);
             // Without its last operation, any scenario is vacuous.
             let fails = self.counts_as_failure(&run.outcome, recorded) && (is_failure(&run.outcome) || !is_reduced);
             let count = if is_reduced { &mut tally.counts.reduced } else { &mut tally.counts.reseeded };
@@ -196,6 +196,16 @@ impl Verify {
             }
         }
         tally
+    }
+}
+
+/// A failure early in a run shrinks to a scenario that gives the later checkers nothing to compare. Such a run is vacuous after the
+/// repair, but it has come past the failure.
+fn counts_as_pass(run: &Report, recorded: &Verdict) -> bool {
+    match run.outcome {
+        Verdict::Pass => true,
+        Verdict::Vacuous(_) => run.counts.ok > 0 || matches!(recorded, Verdict::Panic(_)),
+        _ => false,
     }
 }
 
