@@ -20,11 +20,19 @@ pub(super) fn ending(shrinker: &mut Shrinker<'_>) {
     let until = |end_us: u64| {
         let mut shorter = whole.clone();
         shorter.faults.retain(|fault| fault.when.us().is_none_or(|us| us <= end_us));
-        // A panic leaves no record of the clients.
-        for client in shorter.clients.iter_mut().filter(|_| !operations.is_empty()) {
-            let begun = operations.iter().filter(|it| it.client == u64::from(client.id) && it.invoke <= end_us * 1_000);
+        for client in &mut shorter.clients {
+            let begun = if operations.is_empty() {
+                // A panic leaves no record of the clients. But no step begins before the pauses up to it are over.
+                let starts = client.steps.iter().scan(0, |start_us, step| {
+                    *start_us = step.think_us.saturating_add(*start_us);
+                    Some(*start_us)
+                });
+                starts.take_while(|start_us| *start_us <= end_us).count()
+            } else {
+                operations.iter().filter(|it| it.client == u64::from(client.id) && it.invoke <= end_us * 1_000).count()
+            };
             // The faults end when all clients are done, so each one keeps a further step.
-            client.steps.truncate(begun.count() + 1);
+            client.steps.truncate(begun + 1);
         }
         shorter
     };
