@@ -71,10 +71,10 @@ fn tell(text: &mut String, notes: &[Note]) {
 
 pub(crate) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
     let run = Run::of::<S>(scenario);
-    render(&run, &suspects::section::<S>(scenario, &run.report.outcome), replay)
+    render(&run, suspects::lines::<S>(scenario, &run.report.outcome), replay)
 }
 
-fn render(run: &Run, suspects: &str, replay: &str) -> (String, Verdict) {
+fn render(run: &Run, suspects: Vec<String>, replay: &str) -> (String, Verdict) {
     let Report { seed, outcome, counts, .. } = &run.report;
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let sentence =
@@ -92,7 +92,7 @@ fn render(run: &Run, suspects: &str, replay: &str) -> (String, Verdict) {
         checker: found.checker,
         anomaly: found.anomaly,
         message: found.message,
-        evidence: found.evidence.into_iter().chain(suspects.lines().map(str::to_owned)).collect(),
+        evidence: found.evidence.into_iter().chain(suspects).collect(),
         found_event: found.event,
         found_ns: found.time_us * 1_000,
         decisive: outcome.finding().map(decisive),

@@ -39,7 +39,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
     let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, replay) };
-    page.evidence.extend(suspects::section::<Cluster>(scenario, &recording.report.outcome).lines().map(str::to_owned));
+    page.evidence.extend(suspects::lines::<Cluster>(scenario, &recording.report.outcome));
     (html::render(&page), recording.report.outcome)
 }
 

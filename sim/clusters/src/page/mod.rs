@@ -17,7 +17,7 @@ pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     let title = format!("{}, seed {}", scenario.cluster.file, scenario.seed);
     let mut finding = report.outcome.finding().cloned();
     if let Some(finding) = &mut finding {
-        finding.evidence.extend(suspects::section::<Programs>(scenario, &report.outcome).lines().map(str::to_owned));
+        finding.evidence.extend(suspects::lines::<Programs>(scenario, &report.outcome));
     }
     let data = serde_json::json!({
         "title": title,

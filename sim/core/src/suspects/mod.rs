@@ -53,24 +53,28 @@ const HARNESS: [&str; 18] = [
     "xxhash_rust",
 ];
 
-/// Ranks the suspects of a scenario with this outcome, and returns a paragraph. It is empty if no code is to blame, as for a
+/// Ranks the suspects of a scenario with this outcome, and returns them below a title. There are no lines if no code is to blame, as for a
 /// broken rule of the user.
-pub fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> String {
+pub fn lines<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> Vec<String> {
     if !is_failure(outcome) || matches!(outcome, Verdict::Rule(_) | Verdict::Determinism(_)) {
-        return String::new();
+        return Vec::new();
     }
     let neighbours = Neighbours::<S>::of(scenario);
     let nth = |run: usize| run.checked_sub(1).map_or_else(|| scenario.clone(), |index| neighbours.get(index));
-    let lines = rank(
+    rank(
         &|run| {
             let played = S::play(&nth(run), Purpose::Suspects);
             (played.report.without_remarks(), played.log)
         },
         &|run| S::broken_rules(&nth(run)),
         &|path| can_be_tested(path) && S::has_function(path),
-    );
+    )
+}
+
+/// The same lines, wrapped for a terminal.
+pub(crate) fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> String {
     let mut text = String::new();
-    for (index, line) in lines.iter().enumerate() {
+    for (index, line) in lines::<S>(scenario, outcome).iter().enumerate() {
         row(&mut text, if index == 0 { "" } else { "  " }, line);
     }
     text
@@ -100,7 +104,7 @@ fn rank(
         let (((report, log), calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
         let mut signs: Vec<Sign> = rules.into_iter().map(Sign::Rule).collect();
         signs.extend(backtrace.iter().flat_map(|backtrace| spectrum::of_panic(backtrace, is_tested)));
-        signs.extend(spectrum::of_report(&report));
+        signs.extend(spectrum::of_report(&report, is_tested));
         signs.extend(spectrum::of_calls(calls, is_tested));
         signs.extend(spectrum::of_log(&log));
         (report.outcome, signs)
