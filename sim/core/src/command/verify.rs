@@ -147,7 +147,9 @@ impl Verify {
                 }
                 Conclusion::Fail
             }
-            None if tally.has_pass || (self.neighbours == 0 && counts_as_pass(&own, &trace.outcome)) => Conclusion::Pass,
+            None if tally.has_pass || (self.neighbours == 0 && counts_as_pass(&own, &trace.outcome)) => {
+                Conclusion::Pass
+            }
             None => Conclusion::CannotTell,
         };
         let now = Runs {

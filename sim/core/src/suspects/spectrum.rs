@@ -77,7 +77,11 @@ pub(super) fn of_report(report: &Report, is_tested: &dyn Fn(&str) -> bool) -> im
     let names = report.probes.keys().filter(|name| *name != PLANTED && !name.starts_with(check::PREFIX));
     let probes = names.map(move |name| Sign::Probe {
         name: name.clone(),
-        function: PROBES.iter().find(|probe| probe.name == name).and_then(symbols::function_around).filter(|path| is_tested(path)),
+        function: PROBES
+            .iter()
+            .find(|probe| probe.name == name)
+            .and_then(symbols::function_around)
+            .filter(|path| is_tested(path)),
     });
     let faults = report.counts.faults.iter().filter(|(_, count)| **count > 0);
     probes.chain(faults.map(|(name, _)| Sign::Fault(name.clone())))

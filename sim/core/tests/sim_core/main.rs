@@ -4,3 +4,4 @@ mod counter;
 mod dependencies;
 mod nights;
 mod searching;
+mod verifying;

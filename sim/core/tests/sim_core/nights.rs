@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use sim_core::host::WallClock;
 use tempfile::TempDir;
 
-struct Place(TempDir);
+pub struct Place(TempDir);
 
 impl Place {
-    fn new() -> Self {
+    pub fn new() -> Self {
         Self(TempDir::new().unwrap())
     }
 
@@ -40,14 +40,14 @@ impl Place {
 
     /// Asserts the exit code. Returns the standard output, or the standard error if the code is 2.
     #[track_caller]
-    fn run(&self, bugs: &str, line: &str, code: i32) -> String {
+    pub fn run(&self, bugs: &str, line: &str, code: i32) -> String {
         let output = self.command(bugs, line).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
         String::from_utf8(if code == 2 { output.stderr } else { output.stdout }).unwrap()
     }
 
     #[track_caller]
-    fn json(&self, bugs: &str, line: &str, code: i32) -> Value {
+    pub fn json(&self, bugs: &str, line: &str, code: i32) -> Value {
         serde_json::from_str(&self.run(bugs, &format!("{line} --json"), code)).unwrap()
     }
 
