@@ -103,3 +103,14 @@ fn no_output_overwrites_an_input() {
         place.expect(2, &format!("sim {line}"), refusal);
     }
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn a_state_knows_a_failure_again_and_keeps_no_passed_on_value() {
+    let place = Place::new();
+    for (end, groups) in [(2, "new=1 known=0"), (4, "new=0 known=1")] {
+        let sweep = format!("sim exec --state nights --seeds 0..{end} --env WORD");
+        place.expect(1, &format!("export WORD=sesame; {sweep} -- sh -c 'exit ${{#WORD}}'"), groups);
+    }
+    place.run(1, "grep -r sesame nights");
+}
