@@ -54,7 +54,7 @@ impl<'a> Faults<'a> {
                 Class::DroppedPages => fatal.extend([(Effect::DroppedPages, Kind::Sync); 8]),
                 Class::FullDisk => {
                     fatal.extend(at_changes(Effect::NoSpace));
-                    transient.push((Effect::NoSpace, Kind::Write));
+                    transient.extend([(Effect::NoSpace, Kind::Write); 2]);
                 }
                 Class::WrongReads => {
                     transient.extend([(Effect::RottenRead, Kind::Read), (Effect::MisdirectedRead, Kind::Read)]);
@@ -126,7 +126,7 @@ impl<'a> Faults<'a> {
 
     fn interleave(&self, random: &mut impl Draw, operations: Vec<Operation>) -> Vec<Operation> {
         let fatal_at = if chance(random, 600_000) { operations.len().saturating_sub(6) } else { usize::MAX };
-        let transient_ppm = choose(random, &[0, 50_000, 300_000]);
+        let transient_ppm = choose(random, &[0, 100_000, 600_000]);
         let rates = [(50_000, 0), (400_000, 0), (0, 150_000), (0, 600_000)];
         let (space_ppm, squeeze_ppm) =
             if self.classes.contains(&Class::FullDisk) { choose(random, &rates) } else { (0, 0) };
@@ -135,7 +135,7 @@ impl<'a> Faults<'a> {
             if index == fatal_at {
                 all.extend(aim(random, &self.fatal, 8).map(Operation::Aim));
             } else if index < fatal_at && chance(random, transient_ppm) {
-                all.extend(aim(random, &self.transient, 4).map(Operation::Aim));
+                all.extend(aim(random, &self.transient, 2).map(Operation::Aim));
             }
             if chance(random, space_ppm) {
                 let limit = Operation::LimitSpace { free: free_bytes(random) };
