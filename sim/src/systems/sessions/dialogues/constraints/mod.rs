@@ -48,7 +48,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     for _ in 0..usize::from(steps) * TRANSACTIONS_PER_STEP {
         model = dialogue.transaction(&model)?.unwrap_or(model);
         // With triggers, all writes conflict in `@sum`.
-        if !has_triggers && dialogue.scene.one_in(2) {
+        if !has_triggers {
             model = dialogue.race(&model)?.unwrap_or(model);
         }
     }

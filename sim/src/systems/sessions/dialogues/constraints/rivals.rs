@@ -36,9 +36,10 @@ impl Dialogue<'_> {
         let is_valid = |one: &Statement| one.errors.is_empty() && one.after.pending() == 0;
         let writes = (0..TRIES).map(|_| self.generator.write(self.scene, before));
         let writes: Vec<_> = writes.filter(|one| one.after.tables != before.tables && is_valid(one)).collect();
-        let (additions, refused): (Vec<_>, Vec<_>) =
-            (0..self.scene.below(5)).map(|_| self.generator.addition(self.scene, before)).partition(is_valid);
-        for Statement { sql, errors, .. } in refused.iter().filter(|one| one.after.pending() == 1) {
+        let (additions, refused): (Vec<_>, Vec<_>) = (0..self.scene.choose(&[0, 8, 16]))
+            .map(|_| self.generator.addition(self.scene, before))
+            .partition(is_valid);
+        for Statement { sql, errors, .. } in refused.iter().filter(|one| one.after.pending() == 1).take(1) {
             self.attempt(sql, errors, &Violations::new())?;
         }
         let mut pairs =
