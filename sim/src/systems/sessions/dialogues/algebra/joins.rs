@@ -67,6 +67,11 @@ impl Join {
             }
         }
         let padding = vec![NULLS; self.left.len()];
+        if self.is_lateral && left.is_empty() {
+            // A side that reads no left column is not lateral after all. It then runs, and can fail, without a left row.
+            bind_all(bindings, &self.left, &padding);
+            self.right.rows(bindings);
+        }
         result.extend(unmatched.into_iter().flatten().map(|row| pair(&padding, row)));
         result
     }

@@ -94,6 +94,10 @@ impl Generator<'_> {
         Relation::new(format!("SELECT s{alias}.* FROM {}, LATERAL {}", few.sql, query.sql), move |bindings| {
             let runs: Vec<_> =
                 few.rows(bindings).into_iter().map(|row| query.rows(bindings.bind(outer, row))).collect();
+            if runs.is_empty() {
+                // A query that does not read the outer row runs, and can fail, even without one.
+                query.rows(bindings.bind(outer, [None; 3]));
+            }
             bindings.note_effect(outer, runs.iter().any(|run| *run != runs[0]));
             runs.concat()
         })
