@@ -57,6 +57,10 @@ impl<'w> Conversation<'w> {
         self.ready()?;
         let (mut skipping, mut idle) = (false, true);
         while let Some(message) = self.receive(idle).await? {
+            // The rest of a COPY that has failed. No Sync need follow it, so an idle session stays idle.
+            if matches!(message, Frontend::CopyData(_) | Frontend::CopyDone | Frontend::CopyFail(_)) {
+                continue;
+            }
             if std::mem::take(&mut idle) {
                 self.session.canceller.set_busy(true);
             }
@@ -74,8 +78,6 @@ impl<'w> Conversation<'w> {
                     idle = true;
                 }
                 Frontend::Flush => self.wire.flush().await?,
-                // The rest of a COPY that has failed.
-                Frontend::CopyData(_) | Frontend::CopyDone | Frontend::CopyFail(_) => {}
                 message => {
                     let result = self.extended(message).await;
                     skipping = self.report(result).await?;
