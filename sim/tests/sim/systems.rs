@@ -134,6 +134,7 @@ fn kept_traces_of_format_4_pass() {
     kept_traces_pass::<Embedded>();
     kept_traces_pass::<Sessions>();
     kept_traces_pass::<Servers>();
+    kept_traces_pass::<Nodes>();
 }
 
 /// A store that promises durability, and keeps everything in memory.

@@ -90,7 +90,8 @@ pub(super) struct Backups {
 
 impl Backups {
     pub fn read_confirmed(&mut self, token: u64, index: Index) {
-        if token >= FIRST_TOKEN {
+        // An answer to an earlier process of this node comes under a random token.
+        if (FIRST_TOKEN..FIRST_TOKEN + self.questions).contains(&token) {
             self.answer = self.answer.max(Some((token, index)));
         }
     }
@@ -178,4 +179,20 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
 fn unencodable(error: crate::encoding::Error) -> BackupError {
     BackupError::Store(storage::Error::from(error).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_answer_to_a_question_of_this_process_confirms_a_backup() {
+        let mut backups = Backups { questions: 2, ..Backups::default() };
+        for token in [0, FIRST_TOKEN + 2, u64::MAX] {
+            backups.read_confirmed(token, 7);
+        }
+        assert_eq!(backups.answer, None);
+        backups.read_confirmed(FIRST_TOKEN + 1, 9);
+        assert_eq!(backups.answer, Some((FIRST_TOKEN + 1, 9)));
+    }
 }
