@@ -102,19 +102,26 @@ impl<F: File> Handle<'_, F> {
 
     /// Reads and opens one block, until it is authentic or the tries are used up. `file` is the id, if it is known.
     fn read_steadily(&self, block: &mut Block, index: u64, file: Option<FileId>) -> Result<Found, Error> {
-        let (mut recent, mut verdict, mut misplaced, mut similar) = (None, Found::Missing, 0, 0);
+        let (mut recent, mut verdict, mut misplaced, mut similar) = (None, Found::Missing, [0; 2], 0);
+        let mut other_id = None;
         for _ in 0..READ_TRIES {
             read_again(self.file, block, index * BLOCK as u64).map_err(|error| match error.kind {
                 ErrorKind::Io => Error { kind: ErrorKind::Unreadable, ..error },
                 _ => error,
             })?;
             match self.inode.cipher.open(block, index, &mut recent) {
-                found @ Found::Authentic { .. } => return Ok(found),
+                found @ Found::Authentic { id, .. } => {
+                    // One read can go astray to an old block that had this index in another file.
+                    if Some(id) == file || other_id.replace(id) == Some(id) {
+                        return Ok(found);
+                    }
+                }
                 Found::Damaged => verdict = Found::Damaged,
-                found @ Found::Misplaced { .. } => {
-                    // A read can go astray too, but not most of the time.
-                    misplaced += 1;
-                    if misplaced > READ_TRIES / 2 {
+                found @ Found::Misplaced { id } => {
+                    // A read can go astray too, but not most of the time. Old blocks of other files must not vote for it.
+                    let count = &mut misplaced[usize::from(Some(id) == file)];
+                    *count += 1;
+                    if *count > READ_TRIES / 2 {
                         verdict = found;
                     }
                 }
