@@ -54,8 +54,8 @@ fn is_of_orrery(path: &str) -> bool {
 /// The name of a system, and what draws its universe.
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 
-/// The system of a seed, or `None` for the cluster. Of 20 seeds, 11 draw the cluster, 3 the servers, and 2 each a store, the embedded
-/// database and sessions. The universes of these three are sized to take about a tenth of the CPU time each.
+/// The system of a seed, or `None` for the cluster. 70 of 100 seeds draw a system with several nodes. The shares give each system at
+/// least a tenth of the CPU time, and sessions the most, because they test the most code.
 ///
 /// The first 30 seeds draw the cluster, so that the first runs of a user show one. So do all seeds if an override means something
 /// only to the cluster.
@@ -67,11 +67,12 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     if seed < 30 || of_the_cluster != scenarios::Overrides::default() {
         return None;
     }
-    match below(&mut stream(seed, "system", 0), 20) {
-        0..2 => Some(of::<Store>()),
-        2..4 => Some(of::<Embedded>()),
-        4..6 => Some(of::<Sessions>()),
-        6..9 => Some(of::<Servers>()),
+    match below(&mut stream(seed, "system", 0), 100) {
+        0..13 => Some(of::<Store>()),
+        13..22 => Some(of::<Embedded>()),
+        22..30 => Some(of::<Sessions>()),
+        30..38 => Some(of::<Servers>()),
+        38..76 => Some(of::<Nodes>()),
         _ => None,
     }
 }

@@ -58,10 +58,10 @@ impl Topic {
     /// How often a seed draws each topic. The topics with the most states and the most code behind them get the most time.
     pub(super) const WEIGHTS: &[(Self, u64)] = &[
         (Self::Algebra, 10),
-        (Self::Constraints, 6),
+        (Self::Constraints, 8),
         (Self::Copy, 2),
         (Self::Cursors, 1),
-        (Self::Limits, 1),
+        (Self::Limits, 2),
         (Self::Locks, 2),
         (Self::Logins, 1),
         (Self::Monitoring, 1),
@@ -69,15 +69,15 @@ impl Topic {
         (Self::Policies, 3),
         (Self::Prepared, 1),
         (Self::Privileges, 1),
-        (Self::Queries, 2),
+        (Self::Queries, 1),
         (Self::Queues, 4),
-        (Self::Races, 4),
+        (Self::Races, 2),
         (Self::Schemas, 4),
         (Self::Startup, 1),
         (Self::Transactions, 5),
         (Self::Values, 1),
         (Self::Versions, 6),
-        (Self::Waits, 5),
+        (Self::Waits, 6),
     ];
 
     /// Also names the anomaly of a wrong answer.
