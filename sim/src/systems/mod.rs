@@ -68,9 +68,9 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
         return None;
     }
     match below(&mut stream(seed, "system", 0), 100) {
-        0..13 => Some(of::<Store>()),
-        13..22 => Some(of::<Embedded>()),
-        22..30 => Some(of::<Sessions>()),
+        0..12 => Some(of::<Store>()),
+        12..24 => Some(of::<Embedded>()),
+        24..30 => Some(of::<Sessions>()),
         30..38 => Some(of::<Servers>()),
         38..76 => Some(of::<Nodes>()),
         _ => None,
