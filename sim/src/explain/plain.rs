@@ -27,7 +27,7 @@ impl Run {
         let Played { report, story, .. } = S::play(scenario, Purpose::Story);
         let (rows, drawn) = (S::describe(scenario).rows, report::draw::<S>(scenario));
         let (happened, report) = (report.text(), report.without_remarks());
-        Self { rows, drawn, happened, report, story }
+        Self { rows, drawn, report, happened, story }
     }
 }
 

@@ -254,7 +254,7 @@ impl World<'_> {
             Fault::Interruption => self.interrupt_clients(),
             // Only a leader accepts it.
             Fault::Transfer => {
-                self.nodes_mut().for_each(|node| _ = node.transfer_leadership((id != node.id()).then_some(id)))
+                self.nodes_mut().for_each(|node| _ = node.transfer_leadership((id != node.id()).then_some(id)));
             }
             Fault::Members => self.change_plan(id),
             Fault::Upgrade => {

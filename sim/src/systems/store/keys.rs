@@ -33,7 +33,7 @@ pub(super) struct Keys {
     /// In ascending order. Later keys are the last of these, followed by their number.
     drawn: Vec<Vec<u8>>,
     padding: usize,
-    group_keys: Option<NonZeroU16>,
+    group_size: Option<NonZeroU16>,
     is_versioned: bool,
 }
 
@@ -42,7 +42,7 @@ impl Keys {
         let numbered = Self {
             drawn: Vec::new(),
             padding: options.key_padding.into(),
-            group_keys: options.group_keys,
+            group_size: options.group_keys,
             is_versioned: options.versioned,
         };
         Self { drawn: options.key_set.map(|set| numbered.draw(set)).unwrap_or_default(), ..numbered }
@@ -57,10 +57,10 @@ impl Keys {
             let prefix = if is_usual { set.prefix.into() } else { below(random, set.prefix.into()) };
             family.extend(repeat_n(b'k', prefix as usize));
             family.extend(word(random, 8));
-            if self.group_keys.is_some() && chance(random, 900_000) {
+            if self.group_size.is_some() && chance(random, 900_000) {
                 family.extend(GROUP_END);
             }
-            for _ in 0..=below(random, self.group_keys.map_or(8, NonZeroU16::get).into()) {
+            for _ in 0..=below(random, self.group_size.map_or(8, NonZeroU16::get).into()) {
                 let word = word(random, 3);
                 let padding = below(random, self.padding as u64 + 1) as usize;
                 keys.insert(if self.is_versioned {
@@ -78,7 +78,7 @@ impl Keys {
             return drawn.clone();
         }
         let mut bytes = self.drawn.last().cloned().unwrap_or_default();
-        if let Some(keys) = self.group_keys {
+        if let Some(keys) = self.group_size {
             bytes.extend([&[1], &(key / keys).to_be_bytes()[..], GROUP_END].concat());
         }
         bytes.extend(key.to_be_bytes());
@@ -89,7 +89,7 @@ impl Keys {
 
     /// What a key and its neighbours begin with, if it asks for a hash index.
     pub fn group(&self, key: u16) -> Option<Vec<u8>> {
-        let mut bytes = self.group_keys.map(|_| self.bytes(key))?;
+        let mut bytes = self.group_size.map(|_| self.bytes(key))?;
         let start = bytes.windows(GROUP_END.len()).position(|window| window == GROUP_END)?;
         bytes.truncate(start + GROUP_END.len());
         Some(bytes)

@@ -49,7 +49,7 @@ fn the_github_workflow_sweeps_two_nights_and_a_pull_request() {
         let mut script = "set -e\nrm -rf state shards\nmkdir -p artifacts\n".to_string();
         for step in steps(job) {
             let path = step["with"]["path"].as_str().unwrap_or_default();
-            script += &match step["uses"].as_str().and_then(|action| action.split('@').next()) {
+            let lines = match step["uses"].as_str().and_then(|action| action.split('@').next()) {
                 None => step["run"].as_str().unwrap().into(),
                 Some("actions/cache/restore") => format!("[ ! -d cache ] || cp -R cache {path}\n"),
                 Some("actions/cache/save") => format!("rm -rf cache\ncp -R {path} cache\n"),
@@ -59,6 +59,7 @@ fn the_github_workflow_sweeps_two_nights_and_a_pull_request() {
                 }
                 Some(_) => String::new(),
             };
+            script += &lines;
         }
         place.write("job", script);
         let shard = format!("{shard}/2");

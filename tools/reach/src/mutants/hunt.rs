@@ -68,8 +68,9 @@ struct Outcome {
 pub struct Hunter {
     sim: PathBuf,
     failures: PathBuf,
-    first_seed: u64, cpu_seconds: u64,
-/// The runs without a mutant, by their seeds.
+    first_seed: u64,
+    cpu_seconds: u64,
+    /// The runs without a mutant, by their seeds.
     originals: Mutex<BTreeMap<u64, Arc<Summary>>>,
 }
 
@@ -80,16 +81,16 @@ impl Hunter {
     }
 
     /// The mutants that the first seeds reach.
-pub fn reached(&self, seeds: u64) -> anyhow::Result<BTreeSet<usize>> {
-let (progress, mut reached) = (Progress::new(seeds, "seeds", None), BTreeSet::new());
-for seed in (self.first_seed..).take(seeds as usize) {
-reached.extend(&self.original(seed)?.reached);
-progress.advance(1);
-}
-Ok(reached)
-}
+    pub fn reached(&self, seeds: u64) -> anyhow::Result<BTreeSet<usize>> {
+        let (progress, mut reached) = (Progress::new(seeds, "seeds", None), BTreeSet::new());
+        for seed in (self.first_seed..).take(seeds as usize) {
+            reached.extend(&self.original(seed)?.reached);
+            progress.advance(1);
+        }
+        Ok(reached)
+    }
 
-/// The run without a mutant.
+    /// The run without a mutant.
     fn original(&self, seed: u64) -> anyhow::Result<Arc<Summary>> {
         let mut originals = self.originals.lock().expect("no hunt panics");
         if let Some(known) = originals.get(&seed) {
@@ -112,13 +113,15 @@ Ok(reached)
                 continue;
             }
             let limit = HANG_SECONDS + 2 * original.cpu_us / 1_000_000;
-let Some(mutated) = self.sweep(seed, &mutant.to_string(), limit)? else {
+            let Some(mutated) = self.sweep(seed, &mutant.to_string(), limit)? else {
                 let how = format!("seed {seed} hangs or crashes");
                 return Ok(Fate::Noticed { cpu_seconds: cpu_us as f64 / 1e6, how });
             };
             cpu_us += mutated.cpu_us;
-            if original.failures.is_empty() && let [Failure { outcome: Outcome { verdict, checker, anomaly } }] = &mutated.failures[..] {
-let how = format!("{verdict}/{checker}/{anomaly}, seed {seed}");
+            if original.failures.is_empty()
+                && let [Failure { outcome: Outcome { verdict, checker, anomaly } }] = &mutated.failures[..]
+            {
+                let how = format!("{verdict}/{checker}/{anomaly}, seed {seed}");
                 return Ok(Fate::Noticed { cpu_seconds: cpu_us as f64 / 1e6, how });
             }
             let has_changed = mutated.digest != original.digest || fate == Fate::ChangesRuns;

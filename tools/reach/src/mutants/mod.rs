@@ -59,22 +59,22 @@ pub struct Options {
 pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
     ensure!(project.root.join(&options.within).exists(), "--within: the project has no {}", options.within.display());
     let drawn = draw(candidates(project, &options.within)?, options);
-let tree = copy_with(project, &drawn)?;
+    let tree = copy_with(project, &drawn)?;
     let mut cargo = project.cargo(&tree, "build");
     cargo.args(["--profile", &project.profile, "-p", "sim"]).env("CARGO_INCREMENTAL", "0");
     let programs = project::build(&mut cargo)?;
     let sim = project::find(&programs, "sim")?;
     let first_seed = ChaCha8Rng::seed_from_u64(options.sample).next_u32().into();
-let hunter = Hunter::new(sim, project.work.join("failures"), first_seed, options.limit);
-let reached: Vec<usize> = hunter.reached(options.seeds)?.into_iter().take(options.count).collect();
-ensure!(!reached.is_empty(), "the sweep reaches no mutant in {}: raise --seeds", options.within.display());
-let (progress, next) = (Progress::new(reached.len() as u64, "mutants", None), AtomicUsize::new(0));
-let hunt = || -> anyhow::Result<Vec<Mutant>> {
+    let hunter = Hunter::new(sim, project.work.join("failures"), first_seed, options.limit);
+    let reached: Vec<usize> = hunter.reached(options.seeds)?.into_iter().take(options.count).collect();
+    ensure!(!reached.is_empty(), "the sweep reaches no mutant in {}: raise --seeds", options.within.display());
+    let (progress, next) = (Progress::new(reached.len() as u64, "mutants", None), AtomicUsize::new(0));
+    let hunt = || -> anyhow::Result<Vec<Mutant>> {
         let mut mutants = Vec::new();
         loop {
             let Some(&number) = reached.get(next.fetch_add(1, Ordering::Relaxed)) else { return Ok(mutants) };
-let (file, Site { line, bytes, mistake }) = drawn[number].clone();
-let code = project.source(&file)?[bytes].split_whitespace().collect::<Vec<_>>().join(" ");
+            let (file, Site { line, bytes, mistake }) = drawn[number].clone();
+            let code = project.source(&file)?[bytes].split_whitespace().collect::<Vec<_>>().join(" ");
             let mutant = Mutant { number, file, line, code, mistake, fate: hunter.hunt(number)? };
             progress.aside(|| eprintln!("{}", mutant.line()));
             progress.advance(1);
@@ -136,10 +136,11 @@ fn copy_with(project: &Project, drawn: &[(PathBuf, Site)]) -> anyhow::Result<Pat
     }
     let tree = project.work.join("tree");
     if tree.exists() {
-        std::fs::remove_dir_all(&tree).with_context(|| format!("cannot remove {}", tree.display()))?; }
-// The copy lies below the project, and cargo would add the flags of both configurations.
+        std::fs::remove_dir_all(&tree).with_context(|| format!("cannot remove {}", tree.display()))?;
+    }
+    // The copy lies below the project, and cargo would add the flags of both configurations.
     for file in files_of(project)?.iter().filter(|file| !file.starts_with(".cargo")) {
-let content = match by_file.remove(file.as_path()) {
+        let content = match by_file.remove(file.as_path()) {
             Some(sites) => sites::mutate(&project.source(file)?, sites).into_bytes(),
             None => files::read(&project.root.join(file))?,
         };

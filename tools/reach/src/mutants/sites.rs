@@ -102,8 +102,10 @@ impl Finder<'_> {
 impl Visit<'_> for Finder<'_> {
     fn visit_expr_if(&mut self, choice: &syn::ExprIf) {
         // A step check tests the engine, and is not tested itself.
-if self.text(&choice.cond).contains("should_check!") { return; }
-if !binds(&choice.cond) {
+        if self.text(&choice.cond).contains("should_check!") {
+            return;
+        }
+        if !binds(&choice.cond) {
             self.add(&choice.cond, Mistake::NegatedCondition);
         }
         visit::visit_expr_if(self, choice);
@@ -136,7 +138,7 @@ if !binds(&choice.cond) {
     fn visit_item(&mut self, item: &syn::Item) {
         match item {
             syn::Item::Const(_) | syn::Item::Static(_) => {}
-syn::Item::Mod(module) if module.ident == "tests" => {}
+            syn::Item::Mod(module) if module.ident == "tests" => {}
             syn::Item::Fn(function) if function.sig.constness.is_some() => {}
             _ => visit::visit_item(self, item),
         }

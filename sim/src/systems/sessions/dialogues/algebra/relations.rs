@@ -231,7 +231,7 @@ impl Generator<'_> {
             2 => self.limit(scope),
             3 => self.semijoin(scope),
             4 | 7 => self.select_subquery(scope),
-            5 => self.repetition(scope, |generator, scope| generator.relation(scope)),
+            5 => self.repetition(scope, Self::relation),
             6 => self.with(scope).within("SELECT * FROM (@) n (a, b, c)"),
             _ => self.select(scope),
         };

@@ -3,7 +3,7 @@
 use super::conditions::{AND, COMPARISONS, EQUAL, UNEQUAL, always, and, or};
 use super::expressions::{binary, list};
 use super::order::Order;
-use super::relations::{Operator, projected};
+use super::relations::projected;
 use super::tables::SMALLEST;
 use super::tree::{Alias, Expression, Generator, Relation, column, within};
 
@@ -87,7 +87,7 @@ impl Generator<'_> {
     }
 
     /// Any query, for each of a few rows. The result shows all that one run has wrongly kept from another.
-    pub fn repetition(&mut self, scope: &[Alias], operator: Operator) -> Relation {
+    pub fn repetition(&mut self, scope: &[Alias], operator: fn(&mut Self, &[Alias]) -> Relation) -> Relation {
         let (outer, few) = self.table(SMALLEST);
         let query = operator(self, &within(scope, outer));
         let (alias, query) = self.aliased(&query);

@@ -309,7 +309,7 @@ impl Model {
             Setting::ResetAll => state.set(false, |settings| settings.values = initial.values),
             Setting::ResetRole => state.set(false, |settings| settings.role = initial.role),
             Setting::ResetAuthorization => {
-                state.set(false, |settings| *settings = Settings { values: settings.values, ..initial })
+                state.set(false, |settings| *settings = Settings { values: settings.values, ..initial });
             }
         }
         Ok("RESET")

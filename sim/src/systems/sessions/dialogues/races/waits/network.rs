@@ -58,7 +58,7 @@ impl Round<'_> {
                     })?;
                 }
                 Event::Reply(reply) => {
-                    self.with_session(reply.client, |round, session| round.judge_reply(session, &reply))?
+                    self.with_session(reply.client, |round, session| round.judge_reply(session, &reply))?;
                 }
             }
         }

@@ -228,7 +228,7 @@ impl Round<'_> {
                     if is_of_session { &mut session.advisory } else { &mut open.locks }.push(held);
                 }
                 Function::Lock { .. } => {
-                    self.require(self.may_be_busy(pending, lock), "a free lock is granted", call)?
+                    self.require(self.may_be_busy(pending, lock), "a free lock is granted", call)?;
                 }
                 Function::Unlock => {
                     let place = session.advisory.iter().rposition(|held| held.lock == lock);
