@@ -12,6 +12,9 @@ use crate::run::verdict::{Finding, Verdict};
 /// Above the clients of any scenario, and far below those of the simulator.
 const FIRST_ID: u32 = 2_000;
 
+/// What seeds let visitors send. It changes no data, so it explains no wrong answer, even if it never ends.
+const MAINTENANCE: [&str; 3] = ["VACUUM", "VACUUM FULL", "CHECKPOINT"];
+
 #[derive(Default)]
 pub(super) struct Visitors {
     pub count: Cell<u32>,
@@ -24,13 +27,14 @@ impl<S: System> Universe<S> {
     pub(super) fn visit(&self, node: u8, sql: &str) {
         let (Visitors { count, writers }, nodes) = (&self.visitors, u32::from(self.scenario.nodes));
         let id = FIRST_ID.next_multiple_of(nodes) + count.replace(count.get() + 1) * nodes + u32::from(node) - 1;
-        writers.set(writers.get() + 1);
+        let may_write = !MAINTENANCE.contains(&sql);
+        writers.set(writers.get() + u32::from(may_write));
         let (universe, sql) = (Self::current(), sql.to_owned());
         tasks::spawn(tasks::UNIVERSE, async move {
             let mut client = S::connect(universe.clone(), id);
             client.open_session().await;
             let answer = client.send(&sql).await;
-            if answer.committed.is_none() && !matches!(answer.result, Err(Failure::Unknown { .. })) {
+            if may_write && answer.committed.is_none() && !matches!(answer.result, Err(Failure::Unknown { .. })) {
                 universe.visitors.writers.update(|writers| writers - 1);
             }
             let words = match answer.result {
