@@ -20,10 +20,10 @@ struct Limit {
 
 const LIMITS: [Limit; 8] = [
     Limit {
-        setting: Some("max_statement_length = 2000"),
+        setting: Some("max_statement_length = '2kB'"),
         query: |bytes| format!("SELECT {:>1$}", 1, bytes - "SELECT ".len()),
-        within: 2_000,
-        beyond: 2_001,
+        within: 2_048,
+        beyond: 2_049,
         state: "54000",
     },
     Limit {
