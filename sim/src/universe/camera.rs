@@ -42,7 +42,7 @@ impl<S: System> Camera<S> {
             logs: vec![[0; 4]; places],
             roles: vec![("", 0); places],
             probes: BTreeMap::new(),
-            witness: S::Witness::new(nodes),
+            witness: without_step_checks(|| S::Witness::new(nodes)),
         }
     }
 
@@ -69,6 +69,16 @@ impl<S: System> Camera<S> {
         let is_event = |(name, _): &(&str, u64)| !name.starts_with(engine::check::PREFIX);
         engine::probe::counts().into_iter().filter(is_event).filter(news).collect()
     }
+}
+
+/// A witness runs code of the engine. Its passes must not count for the step checks that run only now and then: other reads of the
+/// nodes would be checked, and the filmed run would go another way.
+fn without_step_checks<T>(observe: impl FnOnce() -> T) -> T {
+    let skip = engine::knob::KNOBS.iter().find(|knob| knob.name == "check.skip").expect("the engine has step checks");
+    let before = skip.value.replace(1);
+    let observed = observe();
+    skip.set(before);
+    observed
 }
 
 /// The target of the log's lines about what the nodes do. It is below `engine`, so `RUST_LOG=engine=debug` selects it.
@@ -119,7 +129,7 @@ impl<S: System> Universe<S> {
             return;
         }
         // The borrow must end before `film`, which needs the camera too.
-        let said = self.camera.borrow_mut().as_mut().map(|camera| say(&mut camera.witness));
+        let said = self.camera.borrow_mut().as_mut().map(|camera| without_step_checks(|| say(&mut camera.witness)));
         for what in said.unwrap_or_default() {
             self.film(Some(node), what);
         }

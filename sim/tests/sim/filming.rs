@@ -28,6 +28,19 @@ fn a_filmed_run_goes_as_it_does_without_a_film_and_shows_no_mistake() {
 }
 
 #[test]
+fn a_film_does_not_change_which_steps_are_checked() {
+    let mut scenario = draw(1);
+    scenario.knobs.insert("check.skip".into(), 0);
+    let checks = |film| {
+        let (mut report, _) = sim::watch(&scenario, Watch { film, ..Watch::default() });
+        report.probes.retain(|name, _| name.starts_with(engine::check::PREFIX));
+        assert!(!report.probes.is_empty());
+        (report.probes, report.digest)
+    };
+    assert_eq!(checks(true), checks(false));
+}
+
+#[test]
 fn a_probe_belongs_to_the_node_that_has_passed_it() {
     let (mut recoveries, mut starts) = (0, 0);
     let wipes = |seed: &u64| draw(*seed).faults.iter().any(|fault| fault.kind.name() == "wipe");
