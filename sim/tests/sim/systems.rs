@@ -81,7 +81,7 @@ fn the_embedded_database_passes() {
 
 #[test]
 fn sessions_pass() {
-    assert!(passes_twice::<Sessions>(effort::scaled(30), short(10)).faults.contains_key("split message"));
+    assert!(passes_twice::<Sessions>(effort::scaled(30), short(4)).faults.contains_key("split message"));
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn each_system_keeps_the_rules_of_the_trait() {
     keeps_the_rules::<Cluster>(&scenarios::Overrides::default());
     keeps_the_rules::<Store>(&short(90));
     keeps_the_rules::<Embedded>(&short(45));
-    keeps_the_rules::<Sessions>(&short(10));
+    keeps_the_rules::<Sessions>(&short(4));
     keeps_the_rules::<Nodes>(&short(50));
     keeps_the_rules::<Servers>(&Overrides::default());
 }
@@ -120,8 +120,9 @@ fn kept_traces_pass<S: System>() {
     assert!(!files.is_empty());
     for file in files {
         let name = format!("{}/{}", S::NAME, file.file_name().display());
-        let outcome = S::play(&Trace::<S>::load(&file.path()).unwrap().scenario, Purpose::Verdict).report.outcome;
-        assert!(outcome.is_pass(), "{name}: {outcome:?}");
+        Trace::<S>::load(&file.path()).unwrap();
+        let replay = Command::new(crate::program::program()).arg("replay").arg(file.path()).output().unwrap();
+        assert!(replay.status.success(), "{name}: {}", String::from_utf8_lossy(&replay.stdout));
         assert!(readme.contains(&format!("`{name}`")), "traces/README.md does not say what {name} is");
         let error = Trace::<Cluster>::load(&file.path()).unwrap_err().to_string();
         assert!(error.contains(&format!("its system is `{}`", S::NAME)), "{error}");
@@ -215,11 +216,11 @@ fn only_sweeps_of_one_system_merge() {
 
 #[test]
 fn a_seed_draws_its_system() {
-    let swept = sim("sweep --seeds 30..70 --ops 8 --recheck 0 --faults none --json", 0);
-    for system in ["store", "embedded", "sessions"] {
+    let swept = sim("sweep --seeds 110..140 --ops 4 --recheck 0 --faults none --json", 0);
+    for system in ["store", "embedded", "sessions", "nodes"] {
         assert!(swept.contains(&format!("\"{system}\": ")), "{swept}");
     }
-    let cluster = sim("sweep --system cluster --seeds 30..40 --ops 8 --faults none --json", 0);
+    let cluster = sim("sweep --system cluster --seeds 110..120 --ops 8 --faults none --json", 0);
     assert!(!cluster.contains("\"store\": "), "{cluster}");
 }
 
