@@ -6,6 +6,7 @@ use super::config::Members;
 use super::core::{Raft, State};
 use super::memory::MemoryLog;
 use super::message::{Entry, Envelope, Index, Message, NodeId, Payload};
+use super::progress::Progress;
 use super::replication::Leader;
 
 /// The largest value that a majority of each set of voters has reached.
@@ -29,6 +30,12 @@ impl Raft {
         if should_check!("the messages of Raft promise only what its state has", self.messages.len()) {
             for envelope in self.messages.iter().filter(|envelope| envelope.term == self.term()) {
                 self.check_message(envelope);
+            }
+        }
+        if should_check!("no peer and no election waits for something that is due") {
+            match &self.state {
+                State::Leader(leader) => leader.peers.values().for_each(|peer| self.check_progress(peer)),
+                _ => assert!(self.elapsed <= self.timeout, "the election timer has expired without an effect"),
             }
         }
         let length = (self.last_index() - self.base_index()) as usize;
@@ -60,6 +67,17 @@ impl Raft {
             }
             _ => {}
         }
+    }
+
+    fn check_progress(&self, peer: &Progress) {
+        assert!(peer.learner.is_none() || peer.matched == 0, "lost entries still count: {peer:?}");
+        let (known, last) = (peer.position().max(self.base_index()), self.last_index());
+        assert!(
+            known < peer.next && peer.next <= last + 1,
+            "the next append follows no entry of {known}..={last}: {peer:?}"
+        );
+        let awaits_entries = peer.next <= last && peer.may_send(self.options.max_inflight_entries);
+        assert!(!awaits_entries && !peer.heartbeat_due, "an append is held back: {peer:?}");
     }
 
     fn check_lists(&self) {

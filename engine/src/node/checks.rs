@@ -2,9 +2,12 @@
 //!
 //! A request that waits is noted twice: in its session, and in the queue that will wake it. If the two differ, a client waits
 //! for ever, or a command is sent again after its client was told that it had failed.
+//!
+//! A timer that does not fire hurts only if nothing else ends the wait, which is rare. So each tick checks that none is overdue.
 
 use super::gateway::Gateway;
 use super::job::{Done, Place};
+use super::locks::LockManager;
 use super::protocol::ClientId;
 use super::readers::{Needs, ReadersReport};
 use super::session::{Session, Waiting};
@@ -15,7 +18,48 @@ use crate::raft::{Index, Role};
 use crate::sql::{self, Limits, Statement};
 use crate::storage::Storage;
 
+/// Follows a request apart from the groups of `reads`. Only a question that was asked after its arrival can confirm its snapshot.
+pub(super) struct Confirmation {
+    request: u64,
+    first_token: u64,
+    /// The lowest answer to these questions.
+    index: Option<Index>,
+}
+
+impl Session {
+    /// To be called before the newest request runs at this snapshot.
+    pub(super) fn check_confirmed(&self, snapshot: Version) {
+        if let Some(Confirmation { request, index, .. }) = self.confirmation
+            && request == self.request
+            && should_check!("a snapshot is confirmed by a question that was asked after its request")
+        {
+            assert!(
+                index.is_some_and(|index| index <= snapshot),
+                "a request runs at {snapshot}, with the read index {index:?}"
+            );
+        }
+    }
+}
+
 impl<D: Disk, S: Storage> Node<D, S> {
+    /// To be called when all timers have had their tick.
+    pub(super) fn check_timers(&self) {
+        let Gateway { now, options, sessions, reads, .. } = &self.gateway;
+        if !should_check!("no timer of a node is overdue", 8 * sessions.len()) {
+            return;
+        }
+        for (client, session) in sessions {
+            assert!(now - session.active <= options.idle_ticks, "the idle session of client {client} stays");
+            if let Waiting::Locks(wait) = &session.waiting {
+                assert!(!wait.is_overdue(*now), "client {client} waits for a lock beyond its deadline");
+            }
+        }
+        assert!(reads.longest_wait(*now) <= options.resend_ticks, "a read index is not asked for again");
+        let silence = self.lock_manager.as_ref().map_or(0, LockManager::longest_silence);
+        assert!(silence <= options.resend_ticks.saturating_mul(3), "a silent gateway keeps its link");
+        self.check_snapshot_timers();
+    }
+
     /// To be called when the sessions have gone on as far as they can, and the messages of the turn are queued.
     pub(super) fn check_turn(&self) -> Result<(), Error> {
         let applied = self.machine.applied();
@@ -77,6 +121,24 @@ impl<D: Disk, S: Storage> Node<D, S> {
 }
 
 impl Gateway {
+    /// To be called when the newest request of a client needs a read index.
+    pub(super) fn expect_confirmation(&mut self, client: ClientId) {
+        let (first_token, session) = (self.reads.next_token(), self.session(client));
+        session.confirmation =
+            crate::check::is_on().then_some(Confirmation { request: session.request, first_token, index: None });
+    }
+
+    pub(super) fn note_confirmation(&mut self, token: u64, index: Index) {
+        // Other tokens are those of backups, or of an earlier process.
+        if !crate::check::is_on() || token >= self.reads.next_token() {
+            return;
+        }
+        let expected = self.sessions.values_mut().filter_map(|session| session.confirmation.as_mut());
+        for confirmation in expected.filter(|confirmation| confirmation.first_token <= token) {
+            confirmation.index = Some(confirmation.index.map_or(index, |earlier| earlier.min(index)));
+        }
+    }
+
     fn check_sessions(&self, applied: Index) {
         for (&client, session) in &self.sessions {
             self.check_wait(client, session, applied);

@@ -77,6 +77,16 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.compaction.compression = compression;
     }
 
+    /// A step check, for the end of a tick.
+    pub(super) fn check_snapshot_timers(&self) {
+        let Compaction { uploads, download, install, .. } = &self.compaction;
+        let patience = self.config.raft.election_ticks.saturating_mul(PATIENCE);
+        assert!(uploads.longest_silence() <= patience, "an upload keeps its silent receiver");
+        assert!(download.as_ref().map_or(0, Download::silent_ticks) <= patience, "a download keeps its silent source");
+        let is_under_way = download.is_some() || install.is_some();
+        assert!(is_under_way || self.raft.wanted_snapshot().is_none(), "a snapshot is needed, and not fetched");
+    }
+
     /// Continues with the snapshot of an earlier process, or removes it.
     pub(super) fn resume_install(&mut self) -> Result<(), Error> {
         self.raft.set_lacks_state(self.machine.applied() < self.raft.base_index());

@@ -396,7 +396,12 @@ impl Gateway {
         let defers = may_defer && begins && session.state.variables().locking() == Locking::On;
         session.waiting = Waiting::Read(execution);
         let waiter = (client, session.request);
-        if defers { self.reads.release(0, vec![waiter]) } else { self.reads.add(waiter) }
+        if defers {
+            self.reads.release(0, vec![waiter]);
+        } else {
+            self.expect_confirmation(client);
+            self.reads.add(waiter);
+        }
     }
 
     /// Whether requests wait for [`Gateway::start_reads`].
@@ -416,6 +421,7 @@ impl Gateway {
 
     /// The leader has confirmed `index` for the requests under `token`.
     pub fn read_confirmed(&mut self, token: u64, index: Index) {
+        self.note_confirmation(token, index);
         self.reads.confirm(token, index);
     }
 
@@ -447,6 +453,7 @@ impl Gateway {
         let Waiting::Read(execution) = std::mem::replace(&mut session.waiting, Waiting::Nothing) else {
             return Ok(());
         };
+        session.check_confirmed(snapshot);
         let kind = execution.statement.statement().kind();
         let as_of = match &kind {
             Kind::Begin { as_of, .. } => *as_of,

@@ -374,6 +374,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.tick_clocks();
                 self.tick_comparison()?;
                 self.tick_quarantine()?;
+                self.check_timers();
             }
             Input::Peer(Message::Raft(envelope)) => self.step_raft(envelope)?,
             Input::Peer(Message::Propose { from, command, .. }) => match Command::check_proposal(&command) {

@@ -99,6 +99,15 @@ impl Reads {
         self.asked.get(&token).map_or(&[], |group| &group.waiting)
     }
 
+    pub fn next_token(&self) -> u64 {
+        self.next_token
+    }
+
+    /// For how many ticks the oldest question has had no answer.
+    pub fn longest_wait(&self, now: u64) -> u64 {
+        self.asked.values().map(|group| now - group.asked).max().unwrap_or(0)
+    }
+
     /// The lowest read index that can answer `token`, if that is still asked for.
     pub fn least_index_for(&self, token: u64) -> Option<Index> {
         self.asked.get(&token).map(|group| group.least_index)

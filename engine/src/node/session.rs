@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Node;
+use super::checks::Confirmation;
 use super::job::{Canceller, Done};
 use super::locks::{LockWait, Reclaim};
 use super::protocol::{ClientId, Reply, ReplyBody};
@@ -26,6 +27,8 @@ pub(super) struct Session {
     pub answer: Option<Arc<Reply>>,
     /// What its newest request waits for. A newer request replaces it.
     pub waiting: Waiting,
+    /// Only for step checks.
+    pub confirmation: Option<Confirmation>,
     pub state: SessionState,
     pub locker: Locker,
     /// The client's number of the transaction that `state` has open, or had last.
@@ -107,6 +110,7 @@ impl Session {
             cancelled_request: None,
             answer: None,
             waiting: Waiting::Nothing,
+            confirmation: None,
             state,
             locker,
             transaction: 0,

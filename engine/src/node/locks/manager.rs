@@ -87,6 +87,11 @@ impl LockManager {
         }
     }
 
+    /// In ticks.
+    pub fn longest_silence(&self) -> u64 {
+        self.peers.values().map(|peer| peer.silent_ticks).max().unwrap_or(0)
+    }
+
     pub fn list(&self) -> Vec<Entry> {
         self.table.list(self.now_ms)
     }

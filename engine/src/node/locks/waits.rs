@@ -40,6 +40,11 @@ impl LockWait {
         &self.done
     }
 
+    /// Whether an earlier tick should have ended the wait. A wait that is [told to end](LockWait::end_with) has no such tick.
+    pub fn is_overdue(&self, now: u64) -> bool {
+        self.deadline.as_ref().is_some_and(|(tick, _)| (1..now).contains(tick))
+    }
+
     /// Lets the wait end with the next tick.
     pub fn cancel(&mut self) {
         self.end_with(sql::Error::new(sql::SqlState::QUERY_CANCELED, "the statement was cancelled"));

@@ -35,6 +35,10 @@ impl<D: Disk> Download<D> {
         Ok(Self { file: disk.open(FILE)?, seed, attempts: 0, timeouts: 0, attempt: None })
     }
 
+    pub fn silent_ticks(&self) -> u32 {
+        self.attempt.as_ref().map_or(0, |attempt| attempt.silent_ticks)
+    }
+
     /// Waits `patience` ticks for a source that has answered before, because the next one would begin again.
     pub fn tick(&mut self, raft: &Raft, options: &Options, patience: u32) -> Result<(), disk::Error> {
         if let Some(attempt) = &mut self.attempt {

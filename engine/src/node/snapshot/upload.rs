@@ -39,6 +39,11 @@ impl Uploads {
         self.by_receiver.len()
     }
 
+    /// In ticks.
+    pub fn longest_silence(&self) -> u32 {
+        self.by_receiver.values().map(|upload| upload.silent_ticks).max().unwrap_or(0)
+    }
+
     /// Gives up the transfers of silent receivers, because garbage collection waits for them.
     pub fn tick(&mut self, patience: u32) {
         self.by_receiver.retain(|_, upload| {
