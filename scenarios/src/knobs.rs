@@ -64,7 +64,7 @@ pub fn validate(knobs: &Knobs) -> Result<(), Error> {
 /// # Panics
 /// If a value is too small, which the validation of a scenario rules out.
 pub fn apply(knobs: &Knobs) {
-    for knob in knob::all() {
+    for knob in knob::KNOBS {
         knob.set(knobs.get(knob.name).copied().unwrap_or(knob.default));
     }
 }

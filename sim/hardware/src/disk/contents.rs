@@ -13,6 +13,7 @@
 use super::journal::{Image, Journal, Loss, Survival, overwrite, sectors};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
+use std::rc::Rc;
 
 /// So many of the last writes of a file can turn out to be lost.
 const RECENT_WRITES: usize = 32;
@@ -69,11 +70,11 @@ struct Apart {
 #[derive(Debug, Default)]
 struct Remembered {
     /// The last write that a sync made durable.
-    synced: Option<Landing>,
+    synced: Option<Rc<Landing>>,
     /// The last write, if it is not synced.
-    pending: Option<Landing>,
+    pending: Option<Rc<Landing>>,
     /// The newest first. Later changes may have replaced them.
-    recent: VecDeque<Landing>,
+    recent: VecDeque<Rc<Landing>>,
 }
 
 /// The sectors that a write has changed. The last one can be short.
@@ -397,7 +398,7 @@ impl Contents {
         if own.end > count || own.len() == count {
             return None;
         }
-        let Landing { before, after, .. } = remembered.synced.take()?;
+        let Landing { before, after, .. } = Rc::unwrap_or_clone(remembered.synced.take()?);
         let chosen = choose(count - own.len());
         // Skip the right place.
         let first = if chosen < own.start { chosen } else { chosen + 1 };
@@ -424,7 +425,7 @@ impl Contents {
                 && landing.first * self.sector + landing.after.len() <= self.durable_len()
                 && places.all(|place| self.is_clean(place))
         };
-        let candidates: Vec<&Landing> = self.remembered.as_ref()?.recent.iter().filter(is_in_place).collect();
+        let candidates: Vec<&Landing> = self.remembered.as_ref()?.recent.iter().map(Rc::as_ref).filter(is_in_place).collect();
         let Landing { first, before, .. } = (*candidates.get(candidates.len() * permille / 1_001)?).clone();
         let range = first * self.sector..first * self.sector + before.len();
         for (old, place) in before.chunks(self.sector).zip(first..) {
@@ -475,7 +476,7 @@ impl Contents {
         before.resize(after.len(), 0);
         let remembered = self.remembered.get_or_insert_default();
         remembered.recent.truncate(RECENT_WRITES - 1);
-        remembered.recent.push_front(remembered.pending.insert(Landing { first, before, after }).clone());
+        remembered.recent.push_front(Rc::clone(remembered.pending.insert(Rc::new(Landing { first, before, after }))));
     }
 
     /// Forgets the remembered writes whose sectors have unsynced changes. That includes all unsynced writes.

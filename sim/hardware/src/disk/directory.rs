@@ -47,8 +47,8 @@ impl Change {
     /// Whether the change affects an entry of this directory.
     fn concerns(&self, dir: &str) -> bool {
         match self {
-            Self::Create { path, .. } | Self::Remove { path, .. } => parent(path) == dir,
-            Self::Rename { from, to, .. } => parent(from) == dir || parent(to) == dir,
+            Self::Create { path, .. } | Self::Remove { path, .. } => is_in(path, dir),
+            Self::Rename { from, to, .. } => is_in(from, dir) || is_in(to, dir),
         }
     }
 }
@@ -199,13 +199,9 @@ impl Directory {
             }
             next += 1;
         }
-        for change in std::mem::take(&mut self.journal) {
-            if dirs.iter().any(|dir| change.concerns(dir)) {
-                // Each change is applied after all earlier ones in its directories, so it finds what it needs.
-                assert!(apply(&mut self.durable, change), "everything before it in its directories is durable");
-            } else {
-                self.journal.push(change);
-            }
+        for change in self.journal.extract_if(.., |change| dirs.iter().any(|dir| change.concerns(dir))) {
+            // Each change is applied after all earlier ones in its directories, so it finds what it needs.
+            assert!(apply(&mut self.durable, change), "everything before it in its directories is durable");
         }
         Ok(())
     }
@@ -330,6 +326,14 @@ pub(super) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
+/// Nobody syncs the names of temporary files, so each sync meets thousands of them. Most differ in the byte that is tested first.
+fn is_in(path: &str, dir: &str) -> bool {
+    if dir.is_empty() {
+        return !path.contains('/');
+    }
+    path.as_bytes().get(dir.len()) == Some(&b'/') && parent(path) == dir
+}
+
 /// The entries whose directories exist. The contents of a lost directory are lost, even if they were synced.
 fn reachable(durable: &BTreeMap<String, Entry>) -> BTreeMap<String, Entry> {
     let mut reached: BTreeMap<String, Entry> = BTreeMap::new();
@@ -344,7 +348,7 @@ fn reachable(durable: &BTreeMap<String, Entry>) -> BTreeMap<String, Entry> {
 }
 
 fn check_path(path: &str) -> Result<(), ErrorKind> {
-    if path.split('/').any(|name| matches!(name, "" | "." | "..")) {
+    if path.as_bytes().split(|&byte| byte == b'/').any(|name| matches!(name, b"" | b"." | b"..")) {
         return Err(ErrorKind::Other("not a relative path of plain names".to_owned()));
     }
     Ok(())
