@@ -3,28 +3,14 @@
 //! Faults that a store survives come often: space runs out and returns, and single reads go wrong. A fault that ends the process
 //! comes late in its life. Lives without operations follow some crashes, and are hit during their recovery.
 
-use sim_core::machine::{Class, Damage, Fault, Life, scaled};
+use sim_core::machine::{Class, Fault, Life, scaled};
 use sim_hardware::disk::{AimedFault, Effect, Kind};
 use sim_hardware::faults::FaultName;
 
-use super::Operation;
+use super::{Operation, damage};
 use super::swarm::choose;
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::alone::Overrides;
-
-const DAMAGES: [Damage; 11] = [
-    Damage::Rot,
-    Damage::LostSector,
-    Damage::MisdirectedWrite,
-    Damage::FlippedBit,
-    Damage::FlippedBit,
-    Damage::FlippedBit,
-    Damage::RottenEdges,
-    Damage::LostWrite,
-    Damage::LostWrite,
-    Damage::Truncation,
-    Damage::MissingFile,
-];
 
 /// The faults that an episode can have.
 pub(super) struct Faults<'a> {
@@ -72,7 +58,7 @@ impl<'a> Faults<'a> {
         operations: Vec<Operation>,
         begins_calmly: bool,
     ) -> Vec<Life<Operation>> {
-        let longest = if self.has_damage() { 24 } else { choose(random, &[12, 30, 30, 60, 120]) };
+        let longest = if self.has_damage() { 40 } else { choose(random, &[12, 30, 30, 60, 120]) };
         let longest = longest.min(operations.len() as u64 / 2);
         let mut operations = operations.into_iter();
         let mut lives = Vec::new();
@@ -82,12 +68,44 @@ impl<'a> Faults<'a> {
                 lives.push(Life { faults: Vec::from_iter(self.crash(random)), operations: share });
                 continue;
             }
-            while chance(random, if self.has_damage() { 550_000 } else { 300_000 }) {
+            if self.has_damage() {
+                lives.extend(self.damaged_lives(random, share));
+                continue;
+            }
+            while chance(random, 300_000) {
                 lives.push(self.life(random, Vec::new()));
             }
             lives.push(self.life(random, share));
         }
         lives
+    }
+
+    /// A life that works, and the starts that meet a series of damage to its files.
+    fn damaged_lives(&self, random: &mut impl Draw, mut operations: Vec<Operation>) -> Vec<Life<Operation>> {
+        // Only what is flushed must not get lost.
+        if chance(random, 600_000) {
+            operations.push(Operation::Flush);
+        }
+        let mut lives = Vec::new();
+        let mut life = self.mostly_calm_life(random, operations);
+        for damage in damage::series(random, life.faults.is_empty()) {
+            life.faults.push(damage);
+            lives.push(std::mem::replace(&mut life, self.mostly_calm_life(random, Vec::new())));
+        }
+        lives.push(life);
+        // Without this second start, the next operations meet the last damage.
+        if chance(random, 800_000) {
+            lives.push(self.mostly_calm_life(random, Vec::new()));
+        }
+        lives
+    }
+
+    fn mostly_calm_life(&self, random: &mut impl Draw, operations: Vec<Operation>) -> Life<Operation> {
+        match below(random, 4) {
+            0 => self.life(random, operations),
+            1 => Life { faults: Vec::new(), operations },
+            _ => Life { faults: Vec::from_iter(self.crash(random)), operations },
+        }
     }
 
     fn has_damage(&self) -> bool {
@@ -103,14 +121,6 @@ impl<'a> Faults<'a> {
         let mut faults = Vec::new();
         if chance(random, 15_000) {
             faults.push(Fault::SetAside);
-        }
-        let damage = self.has_damage().then(|| choose(random, &DAMAGES));
-        if let Some(how) = damage {
-            let (file, permille) = place(random);
-            faults.push(Fault::Damage { how, file, permille });
-        }
-        if damage.is_some_and(Damage::is_bad_copy) {
-            return Life { faults, operations };
         }
         if !self.classes.is_empty() && chance(random, 300_000) {
             faults.push(Fault::Unreliable);
@@ -141,11 +151,14 @@ impl<'a> Faults<'a> {
                 let limit = Operation::LimitSpace { free: free_bytes(random) };
                 all.push(if chance(random, 600_000) { limit } else { Operation::FreeSpace });
             }
-            if self.has_damage() && chance(random, 15_000) {
-                let (file, permille) = place(random);
+            if self.has_damage() && chance(random, 40_000) {
+                let (file, permille) = damage::place(random, 400_000);
                 all.push(Operation::FlipBit { file, permille });
             }
-            if chance(random, squeeze_ppm) {
+            let is_small_batch = (1..8).contains(&operation.writes().len());
+            if is_small_batch && index < fatal_at && self.classes.contains(&Class::FullDisk) && chance(random, 50_000) {
+                all.extend(amid_background_work(random, operation));
+            } else if chance(random, squeeze_ppm) {
                 all.extend([
                     Operation::LimitSpace { free: scarce_bytes(random, &operation) },
                     operation,
@@ -178,9 +191,10 @@ fn scarce_bytes(random: &mut impl Draw, operation: &Operation) -> u32 {
     below(random, most) as u32
 }
 
-/// Draws a file and a place in it. Damage is hardest to notice near the end of a log, which is the last file of each engine.
-fn place(random: &mut impl Draw) -> (u32, u32) {
-    let file = if chance(random, 400_000) { Fault::LAST_FILE } else { below(random, 60) as u32 };
-    let from_end = if chance(random, 300_000) { scaled(random, 1_000) } else { below(random, 1_001) };
-    (file, 1_000 - from_end as u32)
+/// Begins background work, lets one of the first writes of a batch find no space, and completes the work.
+fn amid_background_work(random: &mut impl Draw, batch: Operation) -> [Operation; 5] {
+    let steps = 1 + below(random, 5) as u8;
+    let work = if chance(random, 750_000) { Operation::Shrink { steps } } else { Operation::Checkpoint { steps } };
+    let fault = AimedFault { effect: Effect::NoSpace, kind: Kind::Write, after: below(random, 3) as u16 };
+    [Operation::FreeSpace, work, Operation::Aim(fault), batch, Operation::Settle]
 }

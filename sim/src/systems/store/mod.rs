@@ -6,6 +6,7 @@
 //! A universe is a series of *episodes*: scenarios that are played one after the other, each on a new disk.
 
 pub(super) mod configurations;
+mod damage;
 mod draw;
 mod errors;
 mod faults;

@@ -28,7 +28,7 @@ pub(super) struct Model {
 #[derive(Clone, Default)]
 struct Version {
     /// The earlier values of the keys that the batch has changed.
-    replaced: BTreeMap<u16, Option<Value>>,
+    replaced: Rc<[(u16, Option<Value>)]>,
     /// The position that was durable when the batch was written, which its record in a log can tell. 0 if the batch changes
     /// nothing, because then it needs no record.
     vouches_for: usize,
@@ -41,7 +41,7 @@ struct Version {
 impl Version {
     /// Turns the state after the batch into the one before it.
     fn undo(&self, state: &mut State) {
-        for (&key, &value) in &self.replaced {
+        for &(key, value) in &*self.replaced {
             replace(state, key, value);
         }
     }
@@ -126,7 +126,7 @@ impl Model {
         let new = replaced.keys().filter_map(|key| self.present.get(key)).copied();
         let bytes = self.versions[self.position()].bytes + new.map(Value::random_bytes).sum::<usize>();
         let vouches_for = if replaced.is_empty() { 0 } else { self.flushed };
-        self.versions.push(Version { replaced, vouches_for, bytes, size });
+        self.versions.push(Version { replaced: replaced.into_iter().collect(), vouches_for, bytes, size });
     }
 
     /// To set a store aside is like a batch that removes all keys, and has no record.

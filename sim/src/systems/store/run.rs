@@ -34,7 +34,8 @@ pub const LAST_FLUSH_LOST: &str = "last flush lost to damage";
 /// Counts the runs in which a misdirected write has taken earlier flushes too.
 pub const FLUSHES_LOST: &str = "flushes lost to a misdirected write";
 
-/// How many starts meet damage that is to be undone. The second one shows whether the first has destroyed the evidence.
+/// Damage is undone before the next damage, or after so many starts. The second one shows whether the first has destroyed the
+/// evidence.
 const DAMAGED_STARTS: usize = 2;
 
 pub(super) type BuiltIn = AnyStorage<NodeDisk>;
@@ -65,6 +66,8 @@ impl From<Error> for Stop {
 struct Damaged {
     /// The model at the image of the disk.
     model: Model,
+    /// Whether the image is that of a store that has noted its end.
+    is_closed: bool,
     starts: usize,
     /// Whether a read has found the damage, and the store could note that.
     is_noted: bool,
@@ -78,6 +81,8 @@ pub(super) struct Run<'a, S> {
     pub causes: Causes<'a>,
     scenario: &'a Scenario,
     damaged: Option<Damaged>,
+    /// Between two lives: whether the store has noted its end.
+    is_closed: bool,
     /// From an attempt to set the store aside until a start that certainly leaves whole files.
     is_setting_aside: bool,
 }
@@ -101,7 +106,7 @@ pub(super) async fn run<S: Storage + 'static>(
             model: Model::new(Keys::new(&episode.options)),
             causes: Causes::new(machine, machine.disk()),
             scenario: &episode,
-            damaged: None,
+            damaged: None, is_closed: false,
             is_setting_aside: false,
         };
         run.play().await?;
@@ -124,20 +129,23 @@ impl<S: Storage + 'static> Run<'_, S> {
             let (damages, faults): (Vec<Fault>, Vec<Fault>) =
                 life.faults.iter().partition(|fault| matches!(fault, Fault::Damage { .. }));
             self.causes = Causes::new(machine, machine.begin_life(&faults));
-            let (stop, is_closed) = self.live(&options, &faults, &mut pending).await?;
+            self.is_closed = false;
+            let stop = self.live(&options, &faults, &mut pending).await?;
             let has_lost_data = matches!(stop, Some(Stop::Excused));
             if is_last && matches!(stop, Some(Stop::Failed(_))) {
                 machine.count_fault(REFUSED);
             }
-            if let Some(damaged) = self.damaged.take_if(|damaged| has_lost_data || damaged.starts >= DAMAGED_STARTS) {
+            let starts = if damages.is_empty() { DAMAGED_STARTS } else { 1 };
+            if let Some(damaged) = self.damaged.take_if(|damaged| has_lost_data || damaged.starts >= starts) {
                 machine.undo_damage();
                 self.model = damaged.model;
+self.is_closed = damaged.is_closed;
             } else if has_lost_data {
                 break;
             }
             for fault in damages {
                 if let Fault::Damage { how, file, permille } = fault
-                    && (is_closed || !how.is_bad_copy())
+                    && (self.is_closed || !how.is_bad_copy())
                 {
                     self.damage(how, file, permille);
                 }
@@ -146,20 +154,20 @@ impl<S: Storage + 'static> Run<'_, S> {
         Ok(())
     }
 
-    /// Returns why the life has ended early, and whether the store has noted its end.
+    /// Returns why the life has ended early.
     async fn live(
         &mut self,
         options: &Options,
         faults: &[Fault],
         pending: &mut VecDeque<&Operation>,
-    ) -> Result<(Option<Stop>, bool), Verdict> {
+    ) -> Result<Option<Stop>, Verdict> {
         let machine = self.machine;
         let mut process = match scheduled(|| self.open(options, faults)) {
             Ok(store) => Process::new(self, store),
             Err(error) => {
                 self.explain(&error)?;
                 machine.end_life(faults, || ());
-                return Ok((Some(error.into()), false));
+                return Ok(Some(error.into()));
             }
         };
         let result = process.live(pending).await;
@@ -178,7 +186,8 @@ impl<S: Storage + 'static> Run<'_, S> {
             }
             drop(process);
         });
-        Ok((result.err(), is_closed?))
+        self.is_closed = is_closed?;
+Ok(result.err())
     }
 
     fn open(&mut self, options: &Options, faults: &[Fault]) -> Result<S, Error> {
@@ -216,7 +225,7 @@ impl<S: Storage + 'static> Run<'_, S> {
         if self.machine.damage().is_none() {
             return;
         }
-        self.damaged = undoes.then(|| Damaged { model: self.model.clone(), starts: 0, is_noted: false });
+        self.damaged = undoes.then(|| Damaged { model: self.model.clone(), is_closed: self.is_closed, starts: 0, is_noted: false });
         if matches!(how, Damage::MisdirectedWrite | Damage::LostWrite) {
             self.model.forget_close();
         }
