@@ -425,7 +425,8 @@ impl Contents {
                 && landing.first * self.sector + landing.after.len() <= self.durable_len()
                 && places.all(|place| self.is_clean(place))
         };
-        let candidates: Vec<&Landing> = self.remembered.as_ref()?.recent.iter().map(Rc::as_ref).filter(is_in_place).collect();
+        let candidates: Vec<&Landing> =
+            self.remembered.as_ref()?.recent.iter().map(Rc::as_ref).filter(is_in_place).collect();
         let Landing { first, before, .. } = (*candidates.get(candidates.len() * permille / 1_001)?).clone();
         let range = first * self.sector..first * self.sector + before.len();
         for (old, place) in before.chunks(self.sector).zip(first..) {

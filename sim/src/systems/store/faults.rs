@@ -7,8 +7,8 @@ use sim_core::machine::{Class, Fault, Life, scaled};
 use sim_hardware::disk::{AimedFault, Effect, Kind};
 use sim_hardware::faults::FaultName;
 
-use super::{Operation, damage};
 use super::swarm::choose;
+use super::{Operation, damage};
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::alone::Overrides;
 

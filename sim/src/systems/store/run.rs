@@ -106,7 +106,8 @@ pub(super) async fn run<S: Storage + 'static>(
             model: Model::new(Keys::new(&episode.options)),
             causes: Causes::new(machine, machine.disk()),
             scenario: &episode,
-            damaged: None, is_closed: false,
+            damaged: None,
+            is_closed: false,
             is_setting_aside: false,
         };
         run.play().await?;
@@ -139,7 +140,7 @@ impl<S: Storage + 'static> Run<'_, S> {
             if let Some(damaged) = self.damaged.take_if(|damaged| has_lost_data || damaged.starts >= starts) {
                 machine.undo_damage();
                 self.model = damaged.model;
-self.is_closed = damaged.is_closed;
+                self.is_closed = damaged.is_closed;
             } else if has_lost_data {
                 break;
             }
@@ -187,7 +188,7 @@ self.is_closed = damaged.is_closed;
             drop(process);
         });
         self.is_closed = is_closed?;
-Ok(result.err())
+        Ok(result.err())
     }
 
     fn open(&mut self, options: &Options, faults: &[Fault]) -> Result<S, Error> {
@@ -225,7 +226,12 @@ Ok(result.err())
         if self.machine.damage().is_none() {
             return;
         }
-        self.damaged = undoes.then(|| Damaged { model: self.model.clone(), is_closed: self.is_closed, starts: 0, is_noted: false });
+        self.damaged = undoes.then(|| Damaged {
+            model: self.model.clone(),
+            is_closed: self.is_closed,
+            starts: 0,
+            is_noted: false,
+        });
         if matches!(how, Damage::MisdirectedWrite | Damage::LostWrite) {
             self.model.forget_close();
         }

@@ -68,10 +68,9 @@ impl Run {
                 Statements::new(&self.machine, &self.schedule, session, id, seed).build(focus, audit)
             }),
             Action::Trial { seed } => {
-                if let Err(error) = trial::run(seed) {
+                if let Err(error) = trial::run(seed, &self.knobs.borrow()) {
                     self.report(broken("trials", "wrong-answer", format!("{error:#}")));
                 }
-                scenarios::knobs::apply(&self.knobs.borrow());
                 self.ending_of(Ok(()))
             }
             Action::Aim { fault, latches, at_commit } => {

@@ -29,8 +29,8 @@ impl Trial {
         if self.host == Host::Node && (has_spilled || below(&mut self.dice, 2) == 0) {
             return self.stage(txn, &footprint);
         }
-        let is_valid = txn.validate(&self.store)?.is_ok();
-        self.history.check_verdict(&footprint, self.store.watermark(), is_valid)?;
+        let is_valid = txn.validate_shared(&self.store)?.is_ok();
+        self.history.check_verdict(&footprint, self.store.read().watermark(), is_valid)?;
         if !is_valid {
             return Ok(());
         }
@@ -43,8 +43,8 @@ impl Trial {
 
     /// Others go on between its steps. If it stops early, it leaves what a crash would.
     fn copy_spilled(&mut self, txn: Txn, writes: &Writes) -> Result<()> {
-        let Some(mut commit) = unless_full(self.store.begin_large(txn))? else { return Ok(()) };
-        while let Some(has_more) = unless_full(self.store.continue_large(&mut commit))? {
+        let Some(mut commit) = self.change(|store| store.begin_large(txn))? else { return Ok(()) };
+        while let Some(has_more) = self.change(|store| store.continue_large(&mut commit))? {
             let step = self.steps.choose(&mut self.dice);
             if step.can_interrupt_commit() {
                 self.step(step)?;
@@ -53,7 +53,7 @@ impl Trial {
                 return self.restart();
             }
             if !has_more {
-                if unless_full(self.store.finish_large(&commit, None))?.is_some() {
+                if self.change(|store| store.finish_large(&commit, None))?.is_some() {
                     self.history.commit(writes);
                 }
                 break;
@@ -66,7 +66,7 @@ impl Trial {
         let id = StageId(self.dice.draw());
         let mut outgoing = Outgoing::new(id, txn);
         let mut parts = VecDeque::new();
-        while let Some(part) = self.store.next_part(&mut outgoing, choose(&mut self.dice, &[1, 15, 60, 200]))? {
+        while let Some(part) = self.store.write().next_part(&mut outgoing, choose(&mut self.dice, &[1, 15, 60, 200]))? {
             parts.push_back(part);
         }
         self.staged.push(Staged { id, parts, rest: outgoing.into_rest(), footprint: *footprint });
@@ -83,8 +83,9 @@ impl Trial {
         }
         let Staged { id, rest, footprint, .. } = self.staged.swap_remove(place);
         if !abandons {
-            let is_valid = self.store.validate(&rest)?.is_ok() && matches!(self.store.stage(id), Some(Stage::Open(_)));
-            self.history.check_verdict(&footprint, self.store.watermark(), is_valid)?;
+            let is_valid = self.store.read().validate(&rest)?.is_ok()
+                && matches!(self.store.read().stage(id), Some(Stage::Open(_)));
+            self.history.check_verdict(&footprint, self.store.read().watermark(), is_valid)?;
             if is_valid {
                 return self.apply(&footprint.writes, |store, position| store.commit_stage(id, None, position, []));
             }
@@ -98,9 +99,14 @@ impl Trial {
         self.apply(&Writes::default(), |store, position| store.add_part(position, part.clone()))
     }
 
+    /// `None` if the disk is full.
+    fn change<T>(&self, change: impl FnOnce(&mut Store) -> Result<T, Error>) -> Result<Option<T>> {
+        unless_full(change(&mut self.store.write()))
+    }
+
     /// Takes the next position, as soon as the disk has space.
     pub fn apply(&mut self, writes: &Writes, entry: impl Fn(&mut Store, Version) -> Result<(), Error>) -> Result<()> {
-        while unless_full(entry(&mut self.store, self.history.next_position()))?.is_none() {
+        while self.change(|store| entry(store, self.history.next_position()))?.is_none() {
             self.check_store()?;
         }
         self.history.commit(writes);

@@ -7,13 +7,19 @@
 mod commits;
 mod model;
 mod running;
+mod statement;
 mod storage;
+
+use std::rc::Rc;
 
 use anyhow::{Context as _, Result, ensure};
 use engine::knob;
 use engine::mvcc::{self, Export, Isolation, Part, Read, Snapshot, Transaction as _, Txn, Version, View};
 use engine::storage::Storage as _;
+use engine_base::latch::{Latch, schedule};
+use scenarios::knobs::Knobs;
 use sim_core::machine::scaled;
+use sim_core::threads;
 
 use self::commits::Staged;
 use self::model::{History, RETIREMENT, SCHEMA, TABLES, Writes, check_read, compare, draw_ranks, prefix, range};
@@ -39,6 +45,7 @@ enum Host {
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Access(Access),
+    Statement,
     Commit,
     /// A new transaction writes and commits at once.
     CommitShort,
@@ -64,7 +71,8 @@ impl Step {
 const FIXED: [(Step, usize); 3] =
     [(Step::Access(Access::Write), 14), (Step::Access(Access::Spill), 5), (Step::Commit, 5)];
 const FIXED_ON_NODE: [(Step, usize); 3] = [(Step::ContinueStage, 24), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
-const VARIED: [(Step, usize); 15] = [
+const VARIED: [(Step, usize); 16] = [
+    (Step::Statement, 3),
     (Step::Access(Access::Spill), 6),
     (Step::Access(Access::Read), 6),
     (Step::Access(Access::Save), 4),
@@ -86,7 +94,9 @@ struct Trial {
     dice: Dice,
     host: Host,
     steps: Swarm<Step>,
-    store: Store,
+    store: Rc<Latch<Store>>,
+    /// That of the statement which the present step interrupts.
+    statement_snapshot: Option<Version>,
     history: History,
     /// Each session has the keys that it writes, and may have a transaction.
     sessions: Vec<(Vec<usize>, Option<Running>)>,
@@ -97,14 +107,21 @@ struct Trial {
     cached: Option<(Version, Snapshot)>,
 }
 
-/// Runs a trial with knobs of its own, which the caller must reset. It takes no latch, so no other thread runs meanwhile.
-pub(super) fn run(seed: u32) -> Result<()> {
+/// Runs a trial with knobs of its own, and then sets `knobs` again. No other thread runs meanwhile.
+pub(super) fn run(seed: u32, knobs: &Knobs) -> Result<()> {
     let mut dice = Dice::of([seed.into(), 0, 0, 0]);
-    for knob in knob::all().into_iter().filter(|knob| knob.name.starts_with("mvcc.")) {
+    for knob in
+        knob::all().into_iter().filter(|knob| knob.name.starts_with("mvcc.") || knob.name.starts_with("memory."))
+    {
         let small = (knob.least + scaled(&mut dice, 255) as usize).min(knob.default);
         knob.set(choose(&mut dice, &[knob.least, small, small, knob.default]));
     }
-    Trial::draw(dice)?.run()
+    let mut result = Ok(());
+    schedule::run(|| (), || result = Trial::draw(dice).and_then(Trial::run));
+    scenarios::knobs::apply(knobs);
+    // When the thread goes on, its new latches are scheduled again.
+    threads::switch();
+    result
 }
 
 /// `None` if the disk is full.
@@ -129,7 +146,8 @@ impl Trial {
             dice,
             host,
             steps,
-            store: Store::new(Refusing::default())?,
+            store: Rc::new(Latch::new(Store::new(Refusing::default())?)),
+            statement_snapshot: None,
             history: History::new(),
             sessions,
             staged: Vec::new(),
@@ -143,8 +161,7 @@ impl Trial {
         for number in 1..=STEPS {
             let step = self.steps.choose(&mut self.dice);
             self.step(step).with_context(|| format!("step {number} of the host {:?} is {step:?}", self.host))?;
-            // Nobody may use a retired table.
-            if self.history.last_writes[RETIREMENT] > 0 {
+            if self.history.has_retired() {
                 break;
             }
         }
@@ -154,17 +171,19 @@ impl Trial {
     fn step(&mut self, step: Step) -> Result<()> {
         let Self { dice, store, history, sessions, .. } = self;
         let session = below(dice, sessions.len() as u64) as usize;
-        tracing::debug!("session {session} at position {}: {step:?}", store.applied());
+        let applied = store.read().applied();
+        tracing::debug!("session {session} at position {applied}: {step:?}");
         let (keys, running) = &mut sessions[session];
         match step {
             Step::Access(access) => {
-                let running = running.get_or_insert_with(|| Running::begin(dice, store.applied()));
-                return running.access(access, keys, dice, store, history);
+                let running = running.get_or_insert_with(|| Running::begin(dice, applied));
+                return running.access(access, keys, dice, &mut store.write(), history);
             }
+            Step::Statement => return self.run_statement(session),
             Step::Commit => running.take().map_or(Ok(()), |running| self.commit(running))?,
             Step::CommitShort => {
-                let mut short = Running::begin(dice, store.applied());
-                short.access(Access::Write, &[draw_ranks(dice).start], dice, store, history)?;
+                let mut short = Running::begin(dice, applied);
+                short.access(Access::Write, &[draw_ranks(dice).start], dice, &mut store.write(), history)?;
                 self.commit(short)?;
             }
             Step::Abort => *running = None,
@@ -176,16 +195,16 @@ impl Trial {
             }
             Step::MoveWatermark => {
                 let readers = sessions.iter().filter_map(|(_, running)| Some(running.as_ref()?.footprint.snapshot));
-                let wanted = store.applied().saturating_sub(scaled(dice, 31)).max(store.watermark());
-                let watermark = readers.fold(wanted, Version::min);
+                let wanted = applied.saturating_sub(scaled(dice, 31)).max(store.read().watermark());
+                let watermark = readers.chain(self.statement_snapshot).fold(wanted, Version::min);
                 self.apply(&Writes::default(), |store, position| store.move_watermark(position, watermark))?;
             }
-            Step::Collect => (0..=scaled(dice, 7)).try_for_each(|_| store.maintain().map(drop))?,
+            Step::Collect => (0..=scaled(dice, 7)).try_for_each(|_| store.write().maintain().map(drop))?,
             Step::Discard => {
-                store.end_dropped_spills();
-                (0..=scaled(dice, 7)).try_for_each(|_| store.discard_step(None).map(drop))?;
+                store.write().end_dropped_spills();
+                (0..=scaled(dice, 7)).try_for_each(|_| store.write().discard_step(None).map(drop))?;
             }
-            Step::FillDisk => store.storage_mut().refuse(scaled(dice, 15), 1 + scaled(dice, 3)),
+            Step::FillDisk => store.write().storage_mut().refuse(scaled(dice, 15), 1 + scaled(dice, 3)),
             Step::Restart => self.restart()?,
             Step::Copy => self.continue_copy()?,
         }
@@ -193,12 +212,13 @@ impl Trial {
     }
 
     fn restart(&mut self) -> Result<()> {
-        self.replace_store(Store::new(self.store.storage().clone())?);
+        let storage = self.store.read().storage().clone();
+        self.replace_store(Store::new(storage)?);
         Ok(())
     }
 
     fn replace_store(&mut self, store: Store) {
-        self.store = store;
+        self.store = Rc::new(Latch::new(store));
         self.copy = None;
         for (_, running) in &mut self.sessions {
             *running = None;
@@ -208,15 +228,16 @@ impl Trial {
     fn continue_copy(&mut self) -> Result<()> {
         let (mut export, mut copy) = match self.copy.take() {
             Some(begun) => begun,
-            None if self.host == Host::Node => (self.store.export()?, Store::new(Refusing::default())?),
+            None if self.host == Host::Node => (self.store.read().export()?, Store::new(Refusing::default())?),
             None => return Ok(()),
         };
-        let (part, is_last) = self.store.export_part(&mut export, choose(&mut self.dice, &[30, 300, usize::MAX]))?;
+        let (part, is_last) =
+            self.store.read().export_part(&mut export, choose(&mut self.dice, &[30, 300, usize::MAX]))?;
         copy.import_part(part)?;
         if !is_last {
             self.copy = Some((export, copy));
-        } else if copy.applied() == self.store.applied() {
-            compare("the digest of a copy", &copy.digest()?, &self.store.digest()?)?;
+        } else if copy.applied() == self.store.read().applied() {
+            compare("the digest of a copy", &copy.digest()?, &self.store.read().digest()?)?;
             self.replace_store(copy);
         } else {
             let mut txn = Txn::new(copy.applied(), Isolation::Snapshot, true);
@@ -229,6 +250,7 @@ impl Trial {
     /// Compares what the store says about one readable position.
     fn check_store(&mut self) -> Result<()> {
         let Self { dice, store, history, cached, .. } = self;
+        let store = &*store.read();
         compare("the next position", &(store.applied() + 1), &history.next_position())?;
         let at = store.applied() - scaled(dice, store.applied() - store.watermark());
         let state = history.at(at);
@@ -251,19 +273,20 @@ impl Trial {
     }
 
     fn check_leftovers(self) -> Result<()> {
-        let Self { mut dice, mut store, history, sessions, copy, .. } = self;
+        let Self { mut dice, store, history, sessions, copy, .. } = self;
         drop((sessions, copy));
+        let store = &mut *store.write();
         store.storage_mut().refuse(0, 0);
         store.end_dropped_spills();
         while store.discard_step(None)? {}
         let last = history.next_position();
         store.collect(last, last)?;
         let mut state = *history.at(last - 1);
-        if history.last_writes[RETIREMENT] > 0 {
+        if history.has_retired() {
             state[TABLES[1].clone()].fill(None);
         }
         let mut txn = Txn::new(last, Isolation::Snapshot, true);
-        check_read(&mut dice, &View::new(&store, &mut txn), 0..RETIREMENT, Read::Data, &state)?;
+        check_read(&mut dice, &View::new(store, &mut txn), 0..RETIREMENT, Read::Data, &state)?;
         let live = POSITION_KEYS + state.iter().flatten().count();
         compare("the keys that are left in the end", &store.storage().status().keys, &(live as u64))
     }

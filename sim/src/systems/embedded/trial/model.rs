@@ -1,11 +1,11 @@
 //! The model of a versioned store: the values of ten keys at each position.
 
 use std::fmt::Debug;
-use std::ops::{Bound, Range};
+use std::ops::{Bound, ControlFlow, Range};
 
 use anyhow::{Result, ensure};
-use engine::mvcc::{ROWS, Read, Transaction, Version, space};
-use engine::storage::{KeyRange, Pair};
+use engine::mvcc::{Lent, ROWS, Read, Transaction, Version, space};
+use engine::storage::{KeyRange, Packed, Pair};
 
 use crate::hardware::draw::{Dice, below};
 
@@ -32,8 +32,9 @@ pub fn key(rank: usize) -> Vec<u8> {
     }
 }
 
+/// Some values are empty, like those of tombstones.
 pub fn value(number: u32) -> Vec<u8> {
-    number.to_be_bytes().to_vec()
+    if number.is_multiple_of(8) { Vec::new() } else { number.to_be_bytes().to_vec() }
 }
 
 /// Draws some ranks in a row. Half of the time it is a single one.
@@ -55,7 +56,7 @@ pub fn compare<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Res
     Ok(())
 }
 
-/// Reads keys by lookups, by a cursor, or by a scan from both ends.
+/// Reads keys by single lookups, all at once, by a cursor, as bare values, or by a scan from both ends.
 pub fn check_read(
     dice: &mut Dice,
     view: &dyn Transaction,
@@ -65,13 +66,35 @@ pub fn check_read(
 ) -> Result<()> {
     let mut ends: [Vec<Pair>; 2] = Default::default();
     let mut end = below(dice, 2) as usize;
-    match below(dice, 3) {
+    match below(dice, 6) {
         0 => {
             for key in ranks.clone().map(key) {
                 ends[0].extend(view.get(&key, read)?.map(|value| (key, value)));
             }
         }
         1 => {
+            let mut keys = Packed::with_capacity(ranks.len());
+            for rank in ranks.clone() {
+                keys.push_with(|bytes| bytes.extend(key(rank)));
+            }
+            view.read_all(&keys, read, &mut |index, (_, value)| {
+                ends[0].push((key(ranks.start + index), value.to_vec()))
+            })?;
+        }
+        2 => {
+            let mut cursor = view.cursor(range(dice, &ranks), end == 1, read)?;
+            let mut found = Vec::new();
+            let mut take = |(_, value): Lent<'_>| {
+                found.push(value.to_vec());
+                if below(dice, 3) == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            };
+            while cursor.each(false, &mut take)?.is_break() {}
+            if end == 1 {
+                found.reverse();
+            }
+            return compare("a read of values", &found, &state[ranks].iter().flatten().copied().map(value).collect());
+        }
+        3 => {
             let mut cursor = view.cursor(range(dice, &ranks), end == 1, read)?;
             while let Some((key, value)) = cursor.next(true)? {
                 ends[end].push((key.to_vec(), value.to_vec()));
@@ -114,6 +137,13 @@ pub struct Footprint {
     pub was_seen: [bool; KEYS],
 }
 
+impl Footprint {
+    pub fn note_read(&mut self, rank: usize, is_own: bool) {
+        self.was_read[rank] = true;
+        self.was_seen[rank] |= !is_own;
+    }
+}
+
 pub struct History {
     states: Vec<State>,
     pub last_writes: [Version; KEYS],
@@ -126,6 +156,11 @@ impl History {
 
     pub fn next_position(&self) -> Version {
         self.states.len() as Version
+    }
+
+    /// Nobody may use a retired table, so a trial ends then.
+    pub fn has_retired(&self) -> bool {
+        self.last_writes[RETIREMENT] > 0
     }
 
     pub fn at(&self, position: Version) -> &State {

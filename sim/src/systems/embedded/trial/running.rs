@@ -1,7 +1,7 @@
 //! A transaction before its commit: it writes, reads, spills and returns to savepoints.
 
 use anyhow::Result;
-use engine::mvcc::{Isolation, Past, Read, Savepoint, Transaction as _, Txn, Version, View};
+use engine::mvcc::{Error, Isolation, Past, Read, Savepoint, Transaction, Txn, Version, View};
 
 use super::model::{Footprint, History, RETIREMENT, Writes, check_read, draw_ranks, key, value};
 use super::{Store, unless_full};
@@ -45,7 +45,7 @@ impl Running {
         match access {
             Access::Write => {
                 for _ in 0..=below(dice, 3) {
-                    self.write(store, choose(dice, hot), (below(dice, 3) > 0).then(|| dice.draw() as u32))?;
+                    self.write(store, choose(dice, hot), draw_change(dice))?;
                 }
             }
             Access::Retire => self.write(store, RETIREMENT, None)?,
@@ -77,14 +77,8 @@ impl Running {
         self.read(dice, store, history, Read::Data)
     }
 
-    fn write(&mut self, store: &Store, rank: usize, number: Option<u32>) -> Result<()> {
-        self.footprint.writes.state[rank] = number;
-        self.footprint.writes.is_own[rank] = true;
-        let mut view = View::new(store, &mut self.txn);
-        Ok(match number {
-            Some(number) => view.set(key(rank), value(number)),
-            None => view.delete(key(rank)),
-        }?)
+    fn write(&mut self, store: &Store, rank: usize, number: Option<u32>) -> Result<(), Error> {
+        write(&mut View::new(store, &mut self.txn), &mut self.footprint.writes, rank, number)
     }
 
     /// Reads the present state of the transaction, or that at one of its savepoints.
@@ -100,9 +94,24 @@ impl Running {
             self.footprint.writes
         };
         for rank in ranks.filter(|_| read != Read::Data) {
-            self.footprint.was_read[rank] = true;
-            self.footprint.was_seen[rank] |= !writes.is_own[rank];
+            self.footprint.note_read(rank, writes.is_own[rank]);
         }
         Ok(())
     }
+}
+
+/// The number of a value, or `None` for a removal.
+pub fn draw_change(dice: &mut Dice) -> Option<u32> {
+    (below(dice, 3) > 0).then(|| dice.draw() as u32)
+}
+
+/// Writes to a transaction, and if that succeeds, to its model.
+pub fn write(view: &mut dyn Transaction, writes: &mut Writes, rank: usize, number: Option<u32>) -> Result<(), Error> {
+    match number {
+        Some(number) => view.set(key(rank), value(number)),
+        None => view.delete(key(rank)),
+    }?;
+    writes.state[rank] = number;
+    writes.is_own[rank] = true;
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use engine::disk::{self, ErrorKind};
-use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
+use engine::storage::{Batch, Block, Entry, Error, KeyRange, Lent, Memory, Packed, Pair, Status, Storage};
 
 #[derive(Clone, Default)]
 pub struct Refusing {
@@ -31,6 +31,22 @@ impl Storage for Refusing {
 
     fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
         self.memory.scan_keys(range)
+    }
+
+    fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Entry<'_>, Error>> + '_ {
+        self.memory.entries(range)
+    }
+
+    fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
+        self.memory.last_up_to(key)
+    }
+
+    fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+        self.memory.lend_last(keys)
+    }
+
+    fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
+        self.memory.find(key, reverse)
     }
 
     fn apply(&mut self, batch: Batch) -> Result<(), Error> {
