@@ -178,7 +178,7 @@ impl Change<'_> {
             Alteration::DropIdentity { column: name, .. } => {
                 let position = identity_column(table, name)?;
                 (table.columns[position].default, table.columns[position].details.identity) = (None, None);
-                self.drop_owned(table, Some(position), false)
+                self.drop_sequences_of(table, position, false)
             }
             Alteration::AddConstraint(definition) => self.add(table, definition),
             Alteration::DropConstraint { name, if_exists, cascade } => {
@@ -239,10 +239,14 @@ impl Change<'_> {
         Ok(Some(Conversion { columns, rows }))
     }
 
+    fn is_in_foreign_key(&self, table: &Table, position: usize) -> Result<bool> {
+        Ok(table.foreign_keys.iter().any(|key| key.columns.contains(&position))
+            || self.references_to(table)?.iter().any(|(_, key)| key.referenced.contains(&position)))
+    }
+
     /// Gives a column another type. Returns whether it is in a foreign key.
     fn set_type(&mut self, table: &mut Table, position: usize, new: Column) -> Result<bool> {
-        let foreign = table.foreign_keys.iter().any(|key| key.columns.contains(&position))
-            || self.references_to(table)?.iter().any(|(_, key)| key.referenced.contains(&position));
+        let foreign = self.is_in_foreign_key(table, position)?;
         let old = &table.columns[position];
         if foreign && new.datatype.widest() != old.datatype.widest() {
             let message = format!("column {:?} of table {:?} is in a foreign key", old.name, table.qualified_name());
@@ -280,6 +284,9 @@ impl Change<'_> {
             })?;
             if table.columns[at].dropped {
                 table.columns[at].datatype = datatype;
+            } else if self.is_in_foreign_key(table, at)? {
+                // It is computed again, from the converted values.
+                in_foreign_keys.push(at);
             }
         }
         table
@@ -366,11 +373,13 @@ impl Change<'_> {
             })
         };
         while let Some(index) = user(table) {
+            // A key may only INCLUDE the column.
+            self.release_key(table, index, cascade)?;
             self.remove_index(table, index)?;
         }
         self.change_properties(table.id, |properties| _ = properties.comments.remove(&Some(position)))?;
         super::trigger::release_column(table, position, cascade)?;
-        self.drop_owned(table, Some(position), cascade)?;
+        self.drop_sequences_of(table, position, cascade)?;
         retire(table, position);
         Ok(())
     }

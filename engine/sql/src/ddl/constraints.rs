@@ -179,7 +179,8 @@ impl Change<'_> {
         } else if table.foreign_keys.iter().any(|key| key.name == name) {
             self.drop_foreign_key(table, &table.qualified_name(), name)?;
         } else if let Some(position) = table.indexes.iter().position(|index| index.constraint && index.name == name) {
-            if cascade {
+            // No foreign key can rely on a deferrable constraint, whose index is not unique.
+            if cascade && table.indexes[position].unique {
                 let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
                 self.drop_references(table, &columns)?;
             }

@@ -290,17 +290,18 @@ impl Change<'_> {
             let error = Error::new(SqlState::DEPENDENT_OBJECTS, message);
             return Err(error.with_hint("use ALTER TABLE ... DROP CONSTRAINT").into());
         }
-        if position < table.indexes.len() {
-            match self.check_referenced(&table, position) {
-                Err(failure) if cascade && failure.is(SqlState::DEPENDENT_OBJECTS) => {
-                    let columns: Vec<usize> = table.indexes[position].columns.iter().map(|by| by.column).collect();
-                    self.drop_references(&mut table, &columns)?;
-                }
-                other => other?,
-            }
-        }
+        self.release_key(&mut table, position, cascade)?;
         self.remove_index(&mut table, position)?;
         put_table(self.txn, table)
+    }
+
+    /// Drops the foreign keys that need an index of [`Table::all_indexes`]; without `cascade`, fails if there are any.
+    pub(super) fn release_key(&mut self, table: &mut Table, position: usize, cascade: bool) -> Result<()> {
+        let Some(columns) = table.indexes.get(position).map(super::rows::columns) else { return Ok(()) };
+        match self.check_referenced(table, position) {
+            Err(failure) if cascade && failure.is(SqlState::DEPENDENT_OBJECTS) => self.drop_references(table, &columns),
+            other => other,
+        }
     }
 
     /// Fails if a foreign key needs this unique index, because no other key of the table has the same columns.

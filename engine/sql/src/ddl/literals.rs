@@ -4,7 +4,7 @@ use super::{Change, Result};
 use crate::catalog::{Caller, Object, put};
 use crate::error::{Error, Failure};
 use crate::names::quote;
-use crate::schema::Policy;
+use crate::schema::{Column, Declared, Policy, Routine, Table};
 use crate::system::Text;
 use crate::types::{DataType, Value};
 use engine_mvcc::Read;
@@ -50,6 +50,21 @@ impl Change<'_> {
         Ok(())
     }
 
+    fn respell_defaults(&self, routine: &mut Routine, edit: Edit<'_>) -> Result<()> {
+        for parameter in &mut routine.parameters {
+            let Some(text) = &mut parameter.default else { continue };
+            // A literal without a cast has the type of its parameter, as if that were a column.
+            let mut table = Table::new("", routine.dialect);
+            match &parameter.datatype {
+                Declared::Plain(datatype) => table.columns.push(Column::new("", *datatype)),
+                Declared::Domain(name) if let Some(Object::Domain(domain)) = self.object(name)? => table = domain,
+                _ => {}
+            }
+            self.respell(text, Text::Expression(&table), (!table.columns.is_empty()).then_some(0), edit)?;
+        }
+        Ok(())
+    }
+
     /// Changes the literals of all stored texts.
     pub(super) fn respell_all(&mut self, edit: Edit<'_>) -> Result<()> {
         let objects = self.catalog().objects(Read::Schema)?;
@@ -76,6 +91,7 @@ impl Change<'_> {
                         self.respell(&mut view.query, Text::Query(&shapes), None, edit)?;
                     }
                 }
+                (Object::Routines(all), _) => all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?,
                 _ => {}
             }
             changed.extend((new != old).then_some((name, new)));

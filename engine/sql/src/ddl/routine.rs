@@ -226,8 +226,9 @@ impl Change<'_> {
                 if !cascade {
                     return is_in_use(&user);
                 }
+                let before = self.meanings(&user)?;
                 put(self.txn, &user, object)?;
-                self.check_views(&user, true)?;
+                self.keep_meanings(&user, &before, true)?;
             }
         }
         self.change_properties(routine.id, |properties| *properties = Properties::default())?;

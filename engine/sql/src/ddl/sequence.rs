@@ -159,6 +159,20 @@ impl Change<'_> {
         owned.into_iter().try_for_each(|sequence| self.alter_sequence(sequence, false, options))
     }
 
+    /// Drops the sequences of a column, from which other columns of its table may draw too. The caller stores the table.
+    pub(super) fn drop_sequences_of(&mut self, table: &mut Table, position: usize, cascade: bool) -> Result<()> {
+        for Sequence { name, .. } in self.catalog().owned(table, Some(position))? {
+            for (at, column) in table.columns.iter_mut().enumerate().filter(|(_, column)| draws_from(column, &name)) {
+                if !cascade && at != position {
+                    let message = format!("column {:?} uses the sequence {name:?}", column.name);
+                    return Err(super::drop::dependent(message).into());
+                }
+                column.default = None;
+            }
+        }
+        self.drop_owned(table, Some(position), cascade)
+    }
+
     pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>, cascade: bool) -> Result<()> {
         let owned = self.catalog().owned(table, column)?;
         for sequence in owned {
