@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Object, View};
-use crate::names::QualifiedName;
-use crate::schema::Table;
+use crate::names::{self, QualifiedName};
+use crate::schema::{Table, Trigger};
 
 /// The whole catalog.
 pub(crate) type Objects = BTreeMap<QualifiedName, Object>;
@@ -21,7 +21,9 @@ pub(crate) fn check_cross_references(objects: &Objects) {
                 assert!(ids.insert(table.id), "the table {name:?} has the number of another one");
                 check_indexes(table, objects);
                 check_foreign_keys(table, objects);
+                check_domains_and_functions(table, objects);
             }
+            Object::Domain(domain) => check_domains_and_functions(domain, objects),
             Object::Index(owner) => {
                 let table = table_in(objects, owner);
                 let is_known = table.all_indexes().any(|index| table.name_of_part(&index.name) == *name);
@@ -35,6 +37,14 @@ pub(crate) fn check_cross_references(objects: &Objects) {
 fn table_in<'a>(objects: &'a Objects, name: &QualifiedName) -> &'a Table {
     let Some(Object::Table(table)) = objects.get(name) else { panic!("the catalog names the missing table {name:?}") };
     table
+}
+
+fn check_domains_and_functions(table: &Table, objects: &Objects) {
+    let domains = table.columns.iter().filter_map(|column| column.details.domain.as_deref()).map(QualifiedName::decode);
+    let functions = table.extras.triggers.iter().map(Trigger::function_name);
+    for name in domains.chain(functions).filter(|name| !names::is_system(&name.schema)) {
+        assert!(objects.contains_key(&name), "{:?} needs {name:?}, which does not exist", table.name);
+    }
 }
 
 fn check_indexes(table: &Table, objects: &Objects) {
@@ -57,6 +67,12 @@ fn check_foreign_keys(table: &Table, objects: &Objects) {
     for key in &table.foreign_keys {
         let parent = table_in(objects, &key.parent());
         assert!(parent.referenced_by.contains(name), "{:?} does not know that {name:?} refers to it", parent.name);
+        let unique = parent.indexes.iter().filter(|index| parent.is_key(index));
+        let mut keys = unique
+            .map(|index| index.columns.iter().map(|by| by.column).collect::<Vec<_>>())
+            .chain([parent.primary_key.clone()]);
+        let has_key = keys.any(|columns| BTreeSet::from_iter(&columns) == BTreeSet::from_iter(&key.referenced));
+        assert!(has_key, "the foreign key {:?} of {name:?} refers to columns that are no key", key.name);
     }
     for child in table.children() {
         let refers = table_in(objects, &child).foreign_keys.iter().any(|key| key.table == *name);

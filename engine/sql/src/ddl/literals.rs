@@ -91,7 +91,9 @@ impl Change<'_> {
                         self.respell(&mut view.query, Text::Query(&shapes), None, edit)?;
                     }
                 }
-                (Object::Routines(all), _) => all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?,
+                (Object::Routines(all), _) => {
+                    all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?
+                }
                 _ => {}
             }
             changed.extend((new != old).then_some((name, new)));
