@@ -15,6 +15,7 @@ use engine::sql::{Kind, Notice, Setting, Severity, SqlState};
 
 use crate::client::{MAX_PARSED_BYTES, Statement};
 use crate::command::Command;
+use crate::cursor::Cursor;
 use crate::extended::{Life, Portal, Prepared};
 use crate::failure::Failure;
 use crate::guard::Patience;
@@ -202,6 +203,13 @@ impl<'w> Conversation<'w> {
         let mut results = match command {
             Command::Empty => return Ok(()),
             Command::Copy(copy) => return Box::pin(self.copy(copy, last)).await,
+            // The statements that follow share its implicit transaction, so they can use the cursor.
+            Command::Cursor(cursor @ Cursor::Declare(declare, query))
+                if !last && !declare.holds && self.session.status() == Status::Idle =>
+            {
+                Box::pin(self.session.enter(query, last)).await?;
+                return Box::pin(self.cursor(cursor, &[], None)).await;
+            }
             Command::Cursor(cursor) => return Box::pin(self.cursor(cursor, &[], None)).await,
             Command::Preparation(preparation) => return Box::pin(self.preparation(preparation)).await,
             Command::Execute(call) => Box::pin(self.call(call, last)).await?,

@@ -147,7 +147,7 @@ impl Session {
     }
 
     /// Opens or ends the implicit transaction, as the next statement needs it.
-    async fn enter(&mut self, statement: &Statement, last: bool) -> Result<(), Failure> {
+    pub async fn enter(&mut self, statement: &Statement, last: bool) -> Result<(), Failure> {
         self.canceller.check()?;
         let may_fail_later = statement.kind == Kind::Query && self.encoding.converts();
         match statement.kind {

@@ -302,6 +302,8 @@ fn cursors_are_portals_with_a_name() {
     let columns = "(column1:23:0)";
     for (sql, wanted) in [
         ("DECLARE c CURSOR FOR VALUES (1)", "ERROR:25P01 Idle"),
+        ("DECLARE c CURSOR FOR VALUES (1); FETCH c", &format!("[DECLARE CURSOR] {columns} \"1\" [FETCH 1] Idle")),
+        ("FETCH c", "ERROR:34000 Idle"),
         (
             "BEGIN; DECLARE \"C\" NO SCROLL CURSOR WITHOUT HOLD FOR VALUES (1), (2), (3)",
             "[BEGIN] [DECLARE CURSOR] Transaction",

@@ -197,10 +197,13 @@ impl Session {
 }
 
 impl Model {
-    pub fn cursor_command(&mut self, command: CursorCommand, style: Style) -> Outcome<String> {
+    pub fn cursor_command(&mut self, command: CursorCommand, style: Style, is_last: bool) -> Outcome<String> {
         self.check_not_failed()?;
         match command {
             CursorCommand::Declare(name, query, options) => {
+                if style == Style::Simple && !is_last && !options.holds && self.session.transaction.block == Block::None {
+                    self.transact(Access::Session, false, |_| Ok(()))?;
+                }
                 require(options.holds || self.session.transaction.block != Block::None, "25P01")?;
                 require(self.session.portals[name].is_none(), "42P03")?;
                 let rows = self.start_query(query, None, false)?;

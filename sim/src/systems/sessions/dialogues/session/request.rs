@@ -237,7 +237,7 @@ impl Model {
     fn command(&mut self, command: &Command, style: Style, is_last: bool) -> Outcome<String> {
         match command {
             Command::Statement(statement) => self.statement(statement, is_last),
-            Command::Cursor(cursor) => self.cursor_command(*cursor, style),
+            Command::Cursor(cursor) => self.cursor_command(*cursor, style, is_last),
             Command::Prepared(prepared) => self.prepared_command(*prepared, is_last),
             Command::Copy(transfer) => self.copy(transfer),
             Command::DiscardAll => self.discard_all().map(|()| "DISCARD ALL".into()),
