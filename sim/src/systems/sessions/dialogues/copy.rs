@@ -53,6 +53,7 @@ struct Format {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     if scene.one_in(2) {
         scene.start_node();
     }

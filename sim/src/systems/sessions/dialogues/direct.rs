@@ -14,11 +14,15 @@ pub struct Knobs(Vec<(&'static Knob, usize)>);
 impl Knobs {
     /// Gives each knob one of its values.
     pub fn draw(scene: &mut Scene, choices: &[(&str, &[usize])]) -> Self {
+        Self::set(choices.iter().map(|&(name, values)| (name, scene.choose(values))))
+    }
+
+    pub fn set<'n>(values: impl IntoIterator<Item = (&'n str, usize)>) -> Self {
         let mut earlier = Vec::new();
-        for &(name, values) in choices {
+        for (name, value) in values {
             let knob = KNOBS.iter().find(|knob| knob.name == name).expect("the engine has the knob");
             earlier.push((knob, knob.value.get()));
-            knob.set(scene.choose(values));
+            knob.set(value);
         }
         Self(earlier)
     }

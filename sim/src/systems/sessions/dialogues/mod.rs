@@ -5,6 +5,7 @@ mod algebra;
 mod constraints;
 mod copy;
 mod direct;
+mod in_memory;
 mod limits;
 mod locks;
 mod logins;

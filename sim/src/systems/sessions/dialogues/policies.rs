@@ -345,6 +345,7 @@ fn keys(rows: &[Row]) -> Vec<Said> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     scene.start_node();
     let id = scene.id.to_string();
     let own = |sql: &str| sql.replace('@', &id);

@@ -84,6 +84,7 @@ struct Model {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     scene.start_node();
     let mut superuser = scene.connect(&[])?;
     superuser.set_up(SETUP)?;

@@ -59,6 +59,7 @@ struct Sample {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     scene.start_node();
     let encoding = scene.choose(&["UTF8", "SQL_ASCII", "LATIN1", "WIN1252"]);
     let mut client = scene.connect(&[("client_encoding", encoding)])?;

@@ -29,6 +29,7 @@ struct Dialogue<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     let locking = scene.choose(&["on", "off"]);
     let client = scene.connect(&[("implicit_locks", locking), ("enable_seqscan", "off")])?;
     let rival = scene.connect(&[("implicit_locks", "off")])?;

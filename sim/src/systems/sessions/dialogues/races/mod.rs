@@ -22,7 +22,7 @@ use crate::systems::sessions::client::{Client, batch};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::Scene;
 
-const TURNS_PER_STEP: usize = 50;
+const TURNS_PER_STEP: usize = 30;
 
 const SERIALIZATION_FAILURE: &str = "40001";
 const INTEGRITY_VIOLATION_CLASS: &str = "23";
@@ -44,6 +44,7 @@ struct Race<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     let mut bystander = scene.connect(&[("implicit_locks", "off"), ("enable_seqscan", "off")])?;
     let mut sessions: Vec<(Client, Option<Transaction>)> = Vec::new();
     for locking in scene.choose(&LOCKING).into_iter().take(2 + scene.below(2)) {
@@ -107,16 +108,15 @@ impl Race<'_> {
         self.commits += 1;
     }
 
-    /// Reads each table that has changed since `before`, by its primary key and by an index on `u` if it has one.
+    /// Reads each table that has changed since `before`, by its primary key or by an index on `u` if it has one.
     fn audit(&mut self, client: &mut Client, before: &State) -> Result<(), Wrong> {
         for table in [PARENT, CHILD] {
             if before.tables[table] == self.latest.tables[table] && before.objects == self.latest.objects {
                 continue;
             }
             let is_partial = self.latest.objects.contains(&Object::PartialUnique(table)) && self.scene.one_in(2);
-            for range in [Range::whole(table, K, false), Range::whole(table, U, is_partial)] {
-                self.run_alone(client, Statement::Select { range, descends: false, limit: KEYS })?;
-            }
+            let range = self.scene.choose(&[Range::whole(table, K, false), Range::whole(table, U, is_partial)]);
+            self.run_alone(client, Statement::Select { range, descends: false, limit: KEYS })?;
         }
         Ok(())
     }

@@ -201,7 +201,8 @@ impl Model {
         self.check_not_failed()?;
         match command {
             CursorCommand::Declare(name, query, options) => {
-                if style == Style::Simple && !is_last && !options.holds && self.session.transaction.block == Block::None {
+                if style == Style::Simple && !is_last && !options.holds && self.session.transaction.block == Block::None
+                {
                     self.transact(Access::Session, false, |_| Ok(()))?;
                 }
                 require(options.holds || self.session.transaction.block != Block::None, "25P01")?;

@@ -52,6 +52,7 @@ struct Dialogue<'s> {
 
 /// Each step has the feature `focus`, and some others.
 pub fn hold(scene: &mut Scene, steps: u8, focus: Option<Feature>) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     let node = scene.start_node();
     // An Execute commits at once if its Sync has arrived with it. So the batches decide that, and not random cuts.
     scene.split_ppm = 0;

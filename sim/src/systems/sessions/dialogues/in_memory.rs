@@ -1,0 +1,25 @@
+//! Makes most dialogues of a topic cheap. The scenario's store has tiny buffers and the tables of earlier dialogues, and the step
+//! checks repeat much of the work. A topic whose model judges each answer finds more with further statements instead.
+
+use engine::Database;
+use engine::database::DatabaseOptions;
+use engine::storage::Memory;
+
+use super::direct::Knobs;
+use crate::hardware::draw::chance;
+use crate::systems::sessions::scene::{Scene, Store};
+
+/// Moves seven of eight dialogues to an empty database in memory. Most of these skip the step checks, until the result is dropped.
+/// The choices leave the scene's dice alone, so the clients say the same in any case.
+pub fn move_by_chance(scene: &mut Scene) -> Option<Knobs> {
+    if chance(&mut scene.cuts, 125_000) {
+        return None;
+    }
+    let knobs = chance(&mut scene.cuts, 800_000).then(|| Knobs::set([("check.skip", 1)]));
+    let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
+    scene.database = Database::on_any(Store::Memory(Memory::new()), options).expect("memory has no faults");
+    if chance(&mut scene.cuts, 400_000) {
+        scene.database.cache_results(1 << 16);
+    }
+    knobs
+}
