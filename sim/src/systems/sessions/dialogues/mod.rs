@@ -10,6 +10,7 @@ mod limits;
 mod locks;
 mod logins;
 mod monitoring;
+mod operators;
 mod policies;
 mod privileges;
 mod queries;
@@ -53,6 +54,7 @@ pub enum Topic {
     Queues,
     Versions,
     Waits,
+    Operators,
 }
 
 impl Topic {
@@ -67,6 +69,7 @@ impl Topic {
         (Self::Logins, 1),
         (Self::Monitoring, 1),
         (Self::Notifications, 1),
+        (Self::Operators, 0),
         (Self::Policies, 2),
         (Self::Prepared, 1),
         (Self::Privileges, 2),
@@ -92,6 +95,7 @@ impl Topic {
             Self::Logins => "logins",
             Self::Monitoring => "monitoring",
             Self::Notifications => "notifications",
+            Self::Operators => "operators",
             Self::Policies => "policies",
             Self::Prepared => "prepared",
             Self::Privileges => "privileges",
@@ -119,6 +123,7 @@ impl Topic {
             Self::Logins => logins::hold,
             Self::Monitoring => monitoring::hold,
             Self::Notifications => |scene, steps| session::hold(scene, steps, Some(Feature::Notifications)),
+            Self::Operators => operators::hold,
             Self::Policies => policies::hold,
             Self::Prepared => |scene, steps| session::hold(scene, steps, Some(Feature::Prepared)),
             Self::Privileges => privileges::hold,

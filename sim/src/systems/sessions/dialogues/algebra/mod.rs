@@ -19,7 +19,7 @@ mod statements;
 mod subqueries;
 mod tables;
 mod tree;
-mod tuning;
+pub mod tuning;
 mod windows;
 
 use std::rc::Rc;
