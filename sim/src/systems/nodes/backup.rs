@@ -2,11 +2,12 @@
 
 use engine::mvcc::{self, Store};
 use engine::node::{Backup, BackupError, BackupReader, BackupStep, Freshness, RestoreError};
+use sim_core::report::Counts;
 
-use super::Broken;
 use super::machine::{Node, STORAGE, STORE, files, new_disk};
 use super::model::Model;
 use super::world::Phase;
+use super::{Broken, count_outcome};
 
 const PATIENCE_TICKS: u64 = 20;
 
@@ -26,7 +27,13 @@ impl RunningBackup {
     }
 
     /// Fetches a part. Returns whether more are to come.
-    pub fn step(&mut self, node: &mut Node, phase: Phase, model: &mut Model) -> Result<bool, Broken> {
+    pub fn step(
+        &mut self,
+        node: &mut Node,
+        phase: Phase,
+        model: &mut Model,
+        counts: &mut Counts,
+    ) -> Result<bool, Broken> {
         let id = node.id();
         let unusable = |reason: String| Broken::safety("backups", "unusable", format!("a backup of n{id}: {reason}"));
         match node.continue_backup(&mut self.backup) {
@@ -44,11 +51,13 @@ impl RunningBackup {
             Ok(BackupStep::Ended) => {
                 let digest = self.restored_digest().map_err(|error| unusable(error.to_string()))?;
                 model.require(digest == self.digest, "wrong-backup", || format!("a backup of n{id} has other data"))?;
+                count_outcome(counts, true);
                 Ok(false)
             }
             Err(BackupError::Unconfirmed | BackupError::NoData | BackupError::Interrupted)
                 if !phase.is_calm_since(self.first_round) =>
             {
+                count_outcome(counts, false);
                 Ok(false)
             }
             Err(error) => Err(unusable(error.to_string())),

@@ -15,7 +15,7 @@ use super::network::{CLIENTS, Content, Network, Packet};
 use super::scenario::Options;
 use super::statement::Statement;
 use super::world::Phase;
-use super::{Broken, choose};
+use super::{Broken, choose, count_outcome};
 use crate::hardware::draw::{Dice, below, chance};
 
 /// A request without an answer is sent again after so many rounds. That also keeps its session alive.
@@ -72,6 +72,8 @@ pub struct Operation {
     /// Whether an earlier attempt may still commit.
     is_retry: bool,
     divides_by_zero: bool,
+    /// Whether only its ROLLBACK is left, after an error.
+    has_failed: bool,
 }
 
 impl Client {
@@ -89,6 +91,7 @@ impl Client {
             // Its record stays behind, until that expires.
             self.id += COUNT;
         }
+        context.record.counts.unknown += 1;
         self.operation = Operation {
             statements: statements.into(),
             first_round: context.round,
@@ -143,7 +146,6 @@ impl Client {
     /// Stops waiting. It goes to another node, or its next operation replaces the request in the same session.
     pub fn give_up(&mut self, context: &mut Context<'_>) {
         if chance(context.dice, 200_000) && self.pending.take().is_some() {
-            context.record.counts.unknown += 1;
             self.operation = Operation::default();
             self.next_round = 0;
         } else {
@@ -157,7 +159,7 @@ impl Client {
         if self.operation.intent().is_some() {
             self.operation.is_retry |= was_sent;
         } else if self.operation.effects.is_some() {
-            context.record.counts.failed += 1;
+            count_outcome(&mut context.record.counts, false);
             self.operation = Operation::default();
         }
         if self.connection.is_some() && chance(context.dice, 500_000) {
@@ -255,7 +257,9 @@ impl Client {
             self.next_round = context.round + choose(context.dice, &[0, 0, 0, 0, 4, 24]);
         }
         let counts = &mut context.record.counts;
-        counts.ok += u64::from(operation.statements.is_empty());
+        if operation.statements.is_empty() {
+            count_outcome(counts, !operation.has_failed);
+        }
         counts.committed += u64::from(committed.is_some());
         counts.committed_under_fault += u64::from(committed.is_some() && context.phase == Phase::Faults);
         Ok(())
@@ -267,15 +271,17 @@ impl Client {
             let message = format!("c{} has got an error that nothing explains: {error}, for {statement:?}", self.id);
             return Err(Broken::safety("errors", error.state.code(), message));
         }
-        if error.state == SqlState::STATEMENT_COMPLETION_UNKNOWN {
-            context.record.counts.unknown += 1;
-        } else {
-            context.record.counts.failed += 1;
+        let is_known = error.state != SqlState::STATEMENT_COMPLETION_UNKNOWN;
+        if is_known {
             context.model.settle((self.id, self.transaction), None)?;
         }
         if self.operation.effects.is_some() && statement != Statement::Commit {
             self.operation.statements = [Statement::Rollback].into();
+            self.operation.has_failed = true;
         } else {
+            if is_known {
+                count_outcome(&mut context.record.counts, false);
+            }
             self.operation = Operation::default();
         }
         Ok(())

@@ -3,16 +3,17 @@
 use std::ops::Bound::Unbounded;
 
 use engine::mvcc;
-use engine::node::{Freshness, ReplicaState};
-use engine::raft::Role;
+use engine::node::{Command, Freshness, ReplicaState};
+use engine::raft::{Entry, Role};
 use engine::storage::{self, Batch, Storage};
 use serde::{Deserialize, Serialize};
 use sim_hardware::faults::FaultName;
 
-use super::faults::is_allowed;
+use super::faults::{Aim, is_allowed};
 use super::machine::{Data, Node, Process, STORAGE, STORE, files};
 use super::network::{Effect, Rule, Scope};
 use super::recovery::{ELECTION_ROUNDS, Obstacle};
+use super::statement::PADDING_BYTES;
 use super::world::{Phase, World};
 use super::{Broken, choose};
 use crate::hardware::disk::SimDisk;
@@ -21,18 +22,26 @@ use crate::systems::Overrides;
 
 const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;
 
+/// How long a slow leader takes for a part with a row. Such a part has two election timeouts of grace, and these must also cover the
+/// wait for the next heartbeat.
+const PART_ROUNDS: u64 = 26;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ending {
     Recovery,
     /// One node stops, and the others recover without it.
     Outage,
+    /// The same for a node that others depend on at that moment.
+    OutageOf(Aim),
     /// The leader stays, and no error has a fault as its excuse.
     Calm,
     /// The same, though packets come twice.
     Repetition,
     /// The same, though one clock is wrong.
     WrongClock,
+    /// The leader stays, though it is silent for longer than an election timeout while it applies a part of a commit.
+    SlowParts,
     /// The clients stop, and each node frees what it holds.
     Rest,
     /// After a rest, a node with a forged row stops serving, and a restart repairs it.
@@ -40,7 +49,8 @@ pub enum Ending {
 }
 
 impl Ending {
-    pub fn draw(overrides: &Overrides, random: &mut impl Draw) -> Self {
+    /// `stages_rows` tells whether the commit of a single row has parts.
+    pub fn draw(overrides: &Overrides, stages_rows: bool, random: &mut impl Draw) -> Self {
         let allows = |name| is_allowed(name, overrides);
         match below(random, 20) {
             0..2 if allows(FaultName::Messages) => Self::Repetition,
@@ -48,7 +58,11 @@ impl Ending {
             0..3 => Self::Calm,
             3 if allows(FaultName::Damage) => Self::Forgery,
             3..5 => Self::Rest,
-            5..12 if allows(FaultName::Kill) => Self::Outage,
+            5..9 if allows(FaultName::Kill) => Self::Outage,
+            9..13 if allows(FaultName::Kill) => {
+                Self::OutageOf(choose(random, &[Aim::Uploading, Aim::Uploading, Aim::Committing, Aim::Waiting]))
+            }
+            13..16 if stages_rows && allows(FaultName::SlowDisk) => Self::SlowParts,
             _ => Self::Recovery,
         }
     }
@@ -57,11 +71,18 @@ impl Ending {
 impl World<'_> {
     pub fn end_episode(&mut self, ending: Ending) -> Result<(), Broken> {
         if ending == Ending::Outage {
-            self.survive_outage()?;
+            let leader = self.leader().map(Node::id).filter(|_| chance(&mut self.dice, 600_000));
+            let id = leader.unwrap_or_else(|| self.any_id());
+            self.survive_outage(id)?;
+        } else if let Ending::OutageOf(aim) = ending {
+            self.heal();
+            let id = self.await_target(aim, 1)?;
+            self.survive_outage(id)?;
         }
         self.recover()?;
         match ending {
-            Ending::Recovery | Ending::Outage => {}
+            Ending::Recovery | Ending::Outage | Ending::OutageOf(_) => {}
+            Ending::SlowParts => self.apply_parts_slowly()?,
             Ending::Calm | Ending::Repetition | Ending::WrongClock => self.stay_calm(ending)?,
             Ending::Rest => self.rest()?,
             Ending::Forgery => self.find_forgery()?,
@@ -73,9 +94,7 @@ impl World<'_> {
         Ok(())
     }
 
-    fn survive_outage(&mut self) -> Result<(), Broken> {
-        let id =
-            self.leader().map(Node::id).filter(|_| chance(&mut self.dice, 600_000)).unwrap_or_else(|| self.any_id());
+    fn survive_outage(&mut self, id: u8) -> Result<(), Broken> {
         // A plan waits for each of its new voters.
         let can_be_spared =
             self.voter_sets.iter().all(|voters| voters.contains(&id) && self.has_quorum(voters, Some(id)));
@@ -109,8 +128,8 @@ impl World<'_> {
         self.quiet_down()?;
         self.record.event(format_args!("the cluster is calm"));
         self.phase = Phase::Calm(self.round + ELECTION_ROUNDS);
-        let term = |world: &Self| world.leader().map(|leader| leader.raft().term());
-        let before = term(self);
+        self.renew_quota();
+        let term = self.term();
         let id = self.any_id();
         if ending == Ending::WrongClock {
             let error_ms = choose(&mut self.dice, &[-3_600_000, -2_000, 2_000, 3_600_000]);
@@ -126,7 +145,32 @@ impl World<'_> {
         self.pass(2 * ELECTION_ROUNDS)?;
         self.settle()?;
         self.phase = Phase::Recovery;
-        if term(self) == before {
+        self.require_term(term)
+    }
+
+    fn apply_parts_slowly(&mut self) -> Result<(), Broken> {
+        self.quiet_down()?;
+        self.renew_quota();
+        let (id, term) = (self.leader().expect("the cluster has settled").id(), self.term());
+        self.record.event(format_args!("n{id} applies parts slowly"));
+        for _ in 0..CALM_ROUNDS {
+            let applied = self.running(id).node.machine().applied();
+            self.play_round()?;
+            self.require_term(term)?;
+            let node = &self.running(id).node;
+            if node.raft().entries(applied + 1, node.machine().applied()).iter().any(is_part_with_row) {
+                self.machine(id).until.paused = self.round + PART_ROUNDS;
+            }
+        }
+        self.recover()
+    }
+
+    fn term(&self) -> Option<u64> {
+        self.leader().map(|leader| leader.raft().term())
+    }
+
+    fn require_term(&self, term: Option<u64>) -> Result<(), Broken> {
+        if self.term() == term {
             return Ok(());
         }
         Err(Broken::liveness("needless-election", "the leader has changed without a fault".into()))
@@ -160,6 +204,11 @@ impl World<'_> {
         self.kill(id);
         self.recover()
     }
+}
+
+fn is_part_with_row(entry: &Entry) -> bool {
+    let command = entry.payload.command().filter(|bytes| bytes.len() > PADDING_BYTES);
+    command.is_some_and(|bytes| matches!(Command::decode(bytes), Ok(Command::Stage(_))))
 }
 
 /// Changes the padding of all rows through the storage engine, so that no checksum of a file notices it.

@@ -12,7 +12,8 @@ use sim_core::machine::scaled;
 use sim_hardware::faults::FaultName;
 
 use super::machine::{Node, STORE};
-use super::network::{Effect, Rule};
+use super::network::{Effect, Network, Rule};
+use super::scenario::Quota;
 use super::world::{Phase, World};
 use super::{Broken, choose};
 use crate::hardware::draw::{Draw, below, chance};
@@ -33,6 +34,9 @@ pub struct Step {
     for_rounds: u16,
     /// The time until the next step.
     pause_rounds: u8,
+    /// For the wait for a target, and the pause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operations: Quota,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,11 +62,14 @@ pub enum Fault {
     FullDisk,
     /// The log, the store or both are lost.
     Wipe,
+    SlowLink,
+    /// A turn that writes takes several rounds, so the next one has many inputs.
+    SlowDisk,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Aim {
+pub enum Aim {
     Any,
     /// The node of the fault before.
     Same,
@@ -75,10 +82,14 @@ enum Aim {
     Committing,
     /// A node that needs a snapshot or its vote.
     Behind,
+    /// The source of a snapshot, between two chunks.
+    Uploading,
+    /// A gateway on which a statement waits for a lock, a sequence, a job, a time or a VACUUM.
+    Waiting,
 }
 
 /// In the order of the declaration: the name in counts, the name in `--faults`, and the weight in the draw.
-const FAULTS: [(Fault, &str, FaultName, usize); 15] = [
+const FAULTS: [(Fault, &str, FaultName, usize); 17] = [
     (Fault::Kill, "process crash", FaultName::Kill, 1),
     (Fault::PowerLoss, "power loss", FaultName::PowerLoss, 4),
     (Fault::Stop, "shutdown", FaultName::Terminate, 1),
@@ -94,6 +105,8 @@ const FAULTS: [(Fault, &str, FaultName, usize); 15] = [
     (Fault::Upgrade, "upgrade", FaultName::Members, 1),
     (Fault::FullDisk, "full disk", FaultName::FullDisk, 1),
     (Fault::Wipe, "lost files", FaultName::Damage, 3),
+    (Fault::SlowLink, "slow link", FaultName::SlowNetwork, 4),
+    (Fault::SlowDisk, "slow disk", FaultName::SlowDisk, 3),
 ];
 
 pub fn names() -> Vec<FaultName> {
@@ -138,7 +151,7 @@ pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
     // Some faults of the network last for the whole episode.
     for fault in [Fault::Loss, Fault::Repetition] {
         if allowed.contains(&fault) && chance(random, 400_000) {
-            steps.push(Step { fault, aim: Aim::Any, for_rounds: u16::MAX, pause_rounds: 40 });
+            steps.push(Step::new(fault, Aim::Any, u16::MAX, 40));
         }
     }
     let weighted: Vec<Fault> = allowed.iter().flat_map(|fault| vec![*fault; fault.weight()]).collect();
@@ -151,7 +164,12 @@ pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
         {
             // The entry that this fault leads to is likely to be replaced.
             steps.push(Step { for_rounds: 0, pause_rounds: step.pause_rounds % 8, ..step });
-            steps.push(Step { fault: Fault::Partition, aim: Aim::Reconfiguring, for_rounds: 70, pause_rounds: 40 });
+            steps.push(Step::new(Fault::Partition, Aim::Reconfiguring, 70, 40));
+        } else if step.fault == Fault::Wipe && chance(random, 400_000) {
+            // The next fault hits one end of the snapshot.
+            steps.push(Step { for_rounds: 0, pause_rounds: 0, ..step });
+            let aim = choose(random, &[Aim::Uploading, Aim::Behind]);
+            steps.push(Step { aim, ..Step::draw(choose(random, &weighted), random) });
         } else {
             steps.push(step);
         }
@@ -160,18 +178,19 @@ pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
 }
 
 impl Step {
+    /// A node stays down until the episode ends, and is then likely to need a snapshot.
+    pub const ABSENCE: Self = Self::new(Fault::Kill, Aim::Any, u16::MAX, 60);
+
+    const fn new(fault: Fault, aim: Aim, for_rounds: u16, pause_rounds: u8) -> Self {
+        Self { fault, aim, for_rounds, pause_rounds, operations: None }
+    }
+
     fn draw(fault: Fault, random: &mut impl Draw) -> Self {
         let longest = choose(random, &[8, 50, 80, LONGEST_ROUNDS]);
         let longest_pause = choose(random, &[4, 20, 60]);
-        Self {
-            fault,
-            aim: choose(
-                random,
-                &[Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Committing, Aim::Behind],
-            ),
-            for_rounds: below(random, longest) as u16,
-            pause_rounds: below(random, longest_pause) as u8,
-        }
+        let aims =
+            [Aim::Any, Aim::Same, Aim::Same, Aim::Leader, Aim::Uncommitted, Aim::Committing, Aim::Behind, Aim::Waiting];
+        Self::new(fault, choose(random, &aims), below(random, longest) as u16, below(random, longest_pause) as u8)
     }
 }
 
@@ -180,21 +199,24 @@ impl World<'_> {
         let mut id = self.any_id();
         for step in steps {
             self.phase = Phase::Faults;
+            self.quota = step.operations;
             id = self.await_target(step.aim, id)?;
             if self.record.keeps_fault() {
                 self.strike(step.fault, id, step.for_rounds.into());
             }
             self.pass(step.pause_rounds.into())?;
         }
+        self.renew_quota();
         self.pass(AIM_ROUNDS)
     }
 
-    fn await_target(&mut self, aim: Aim, previous: u8) -> Result<u8, Broken> {
+    pub fn await_target(&mut self, aim: Aim, previous: u8) -> Result<u8, Broken> {
         let any = self.any_id();
         let clients: Vec<u64> = self.clients.iter().map(|client| client.id).collect();
-        let fits = |node: &&Node| {
+        let fits = |node: &Node, network: &Network| {
             let raft = node.raft();
             let leads = raft.role() == Role::Leader;
+            let mut waits = clients.iter().filter_map(|client| node.wait_of(*client));
             match aim {
                 Aim::Any => node.id() == any,
                 Aim::Same => node.id() == previous,
@@ -207,12 +229,16 @@ impl World<'_> {
                             .iter()
                             .any(|entry| matches!(entry.payload, Payload::Members(_) | Payload::Reinstate { .. }))
                 }
-                Aim::Committing => clients.iter().any(|client| matches!(node.wait_of(*client), Some(Wait::Commit(_)))),
+                Aim::Committing => waits.any(|wait| matches!(wait, Wait::Commit(_))),
+                Aim::Waiting => waits.any(|wait| !matches!(wait, Wait::Commit(_) | Wait::ReadIndex | Wait::Entry(_))),
+                Aim::Uploading => raft.wanted_snapshot().is_none() && network.has_later_chunk_for(node.id()),
                 Aim::Behind => raft.is_recovering() || raft.wanted_snapshot().is_some(),
             }
         };
         for _ in 0..AIM_ROUNDS {
-            if let Some(node) = self.nodes().filter(fits).max_by_key(|node| node.raft().term()) {
+            if let Some(node) =
+                self.nodes().filter(|node| fits(node, &self.network)).max_by_key(|node| node.raft().term())
+            {
                 return Ok(node.id());
             }
             self.play_round()?;
@@ -238,7 +264,8 @@ impl World<'_> {
             Fault::Stop => machine.process.iter_mut().for_each(|process| process.is_stopping = true),
             Fault::Pause => machine.until.paused = until,
             Fault::HoldJobs => machine.until.held = until,
-            Fault::Partition | Fault::Loss | Fault::Delay | Fault::Repetition => {
+            Fault::SlowDisk => machine.until.slow = until,
+            Fault::Partition | Fault::Loss | Fault::Delay | Fault::Repetition | Fault::SlowLink => {
                 let dice = &mut self.dice;
                 let rule = match fault {
                     Fault::Loss if rounds > LONGEST_ROUNDS => Rule::lasting(Effect::Lose, dice),
@@ -246,6 +273,7 @@ impl World<'_> {
                     Fault::Loss => Rule::draw(Effect::Lose, id, until, dice),
                     Fault::Delay => Rule::draw(choose(dice, &[Effect::Delay, Effect::Hold]), id, until, dice),
                     Fault::Repetition => Rule::draw(Effect::Repeat, id, until, dice),
+                    Fault::SlowLink => Rule::slow_link(id, until, dice),
                     _ => Rule::partition(id, other, until, dice),
                 };
                 self.record.tell(format_args!("{rule:?}"));

@@ -69,6 +69,7 @@ pub struct FaultEnds {
     pub down: u64,
     pub paused: u64,
     pub held: u64,
+    pub slow: u64,
     pub full: u64,
 }
 

@@ -16,6 +16,7 @@ mod model;
 mod network;
 mod recovery;
 mod scenario;
+mod shrinking;
 mod statement;
 mod world;
 
@@ -25,7 +26,7 @@ use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
 use sim_core::machine::Invalid;
 use sim_core::record::Record;
-use sim_core::report::Report;
+use sim_core::report::{Counts, Report};
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System, isolation};
 
@@ -37,9 +38,6 @@ use crate::run::verdict::{Finding, Verdict};
 use faults::Fault;
 pub use scenario::Scenario;
 use world::World;
-
-/// How many other seeds shrinking tries, once a scenario is small.
-const OTHER_SEEDS: usize = 24;
 
 /// The nodes of a cluster, in one loop.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,9 +81,11 @@ impl System for Nodes {
         isolation::on_new_thread(stacks::SHALLOW, || play(scenario, purpose))
     }
 
-    fn size(scenario: &Scenario, _: &Report) -> Size {
+    fn size(scenario: &Scenario, report: &Report) -> Size {
+        let Counts { ok, failed, unknown, .. } = report.counts;
         let counts = [
             ("episodes", scenario.episodes.len()),
+            ("operations", (ok + failed + unknown) as usize),
             ("faults", scenario.steps().len() + usize::from(scenario.branch.is_some())),
             ("knobs", scenario.knobs.len()),
         ];
@@ -93,10 +93,7 @@ impl System for Nodes {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        for seeds in [0, OTHER_SEEDS] {
-            shrinker.try_other_seeds(seeds);
-            shrinker.repeat(&[remove_parts]);
-        }
+        shrinking::shrink(shrinker);
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -145,16 +142,6 @@ fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
     })
 }
 
-fn remove_parts(shrinker: &mut Shrinker<'_, Nodes>) {
-    shrinker
-        .reduce(|scenario| scenario.episodes.clone(), |scenario, episodes| Scenario { episodes, ..scenario.clone() });
-    shrinker.reduce(Scenario::steps, Scenario::with_steps);
-    shrinker.reduce(
-        |scenario| scenario.knobs.clone().into_iter().collect(),
-        |scenario, kept: Vec<(String, usize)>| Scenario { knobs: kept.into_iter().collect(), ..scenario.clone() },
-    );
-}
-
 /// A broken promise, which ends the run.
 struct Broken {
     verdict: fn(Finding) -> Verdict,
@@ -185,6 +172,13 @@ impl From<engine::mvcc::Error> for Broken {
     fn from(error: engine::mvcc::Error) -> Self {
         Self::safety("durability", "corruption", error.to_string())
     }
+}
+
+/// An operation counts as unknown from its start until this call, so a run that ends early has counted all that it has begun.
+fn count_outcome(counts: &mut Counts, has_succeeded: bool) {
+    counts.unknown -= 1;
+    counts.ok += u64::from(has_succeeded);
+    counts.failed += u64::from(!has_succeeded);
 }
 
 fn choose<T: Copy>(random: &mut impl Draw, choices: &[T]) -> T {

@@ -51,6 +51,8 @@ pub enum Scope {
     To(u8),
     Between(u8, u8),
     About(Topic),
+    /// Those of one topic to a node.
+    AboutTo(Topic, u8),
     All,
 }
 
@@ -60,6 +62,8 @@ pub enum Effect {
     /// The packet arrives when the rule ends.
     Hold,
     Delay,
+    /// Each packet takes so many more rounds, so their order stays.
+    Lag(u64),
     /// A copy of the packet arrives later.
     Repeat,
 }
@@ -104,6 +108,7 @@ impl Scope {
         match self {
             Self::All => true,
             Self::About(topic) => content.topic() == topic,
+            Self::AboutTo(topic, node) => to == node && content.topic() == topic,
             _ if from == CLIENTS || to == CLIENTS => false,
             Self::Across(nodes) => (nodes >> from) & 1 != (nodes >> to) & 1,
             Self::From(node) => from == node,
@@ -120,6 +125,13 @@ impl Rule {
         let scope =
             choose(dice, &[alone, alone, alone, pair, Scope::From(node), Scope::To(node), Scope::Between(node, other)]);
         Self { scope, effect: choose(dice, &[Effect::Lose, Effect::Lose, Effect::Hold]), ppm: MILLION, until }
+    }
+
+    pub fn slow_link(node: u8, until: u64, dice: &mut Dice) -> Self {
+        // Under this scope, a node gets read indexes and locks before it has their entries.
+        let appends = Scope::AboutTo(Topic::Appends, node);
+        let scope = choose(dice, &[appends, appends, Scope::From(node), Scope::To(node), Scope::Across(1 << node)]);
+        Self { scope, effect: Effect::Lag(2 + below(dice, 12)), ppm: MILLION, until }
     }
 
     /// A rule under which the leader stays, and most requests go through.
@@ -156,6 +168,7 @@ impl Network {
                 Effect::Lose => return false,
                 Effect::Hold => rule.until,
                 Effect::Delay => round + 1 + below(dice, 16),
+                Effect::Lag(rounds) => round + rounds,
                 Effect::Repeat => {
                     let longest = choose(dice, &[4, 30, 200, 800]);
                     round + below(dice, longest)
@@ -166,6 +179,14 @@ impl Network {
         });
         packets.extend(self.late.remove(&round).unwrap_or_default());
         packets
+    }
+
+    /// Whether a message about a chunk of a snapshot, other than the first, is on its way to this node.
+    pub fn has_later_chunk_for(&self, id: u8) -> bool {
+        self.next.iter().any(|packet| {
+            packet.to == id
+                && matches!(&packet.content, Content::Message(Message::Snapshot(message)) if message.number > 0)
+        })
     }
 
     /// Lets all late packets arrive in the next round.

@@ -11,8 +11,8 @@ use sim_core::odds::Fork;
 
 use super::choose;
 use super::endings::Ending;
-use super::faults::{self, Fault, Step};
-use super::statement::Action;
+use super::faults::{self, Aim, Fault, Step};
+use super::statement::{Action, PADDING_BYTES};
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
 use crate::systems::source::Source;
@@ -21,6 +21,9 @@ const EPISODES: usize = 5;
 
 /// About so many operations begin in an episode.
 const OPERATIONS_PER_EPISODE: usize = 50;
+
+/// How many operations the clients may begin. `None` sets no limit.
+pub(super) type Quota = Option<u8>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -58,6 +61,9 @@ pub(super) struct Episode {
     pub pause_rounds: NonZeroU8,
     pub steps: Vec<Step>,
     pub ending: Ending,
+    /// For the time after the last step, and once more for an ending that tests a healthy cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closing_operations: Quota,
 }
 
 impl Scenario {
@@ -78,9 +84,10 @@ impl Scenario {
                 knobs.insert(name.into(), value);
             }
         }
+        let stages_rows = knobs.get("node.commit_part").is_some_and(|bytes| *bytes < PADDING_BYTES);
         let count = overrides.ops.map_or(EPISODES, |ops| ops.div_ceil(OPERATIONS_PER_EPISODE));
         let random = &mut source.stream("episodes", 0);
-        let episodes = (0..count).map(|_| Episode::draw(overrides, random)).collect();
+        let episodes = (0..count).map(|_| Episode::draw(overrides, stages_rows, random)).collect();
         Self { seed: source.seed(), options, knobs, episodes, branch: None, fork: None }
     }
 
@@ -126,12 +133,21 @@ impl Scenario {
 
 impl Episode {
     /// An episode has few kinds of actions, so that each comes several times.
-    fn draw(overrides: &Overrides, random: &mut impl Draw) -> Self {
+    fn draw(overrides: &Overrides, stages_rows: bool, random: &mut impl Draw) -> Self {
         let mut actions = vec![Action::Write];
         actions.extend((0..=below(random, 3)).map(|_| choose(random, Action::WEIGHTED)));
-        let steps = faults::draw(&Fault::allowed(overrides), random);
-        let ending = Ending::draw(overrides, random);
+        let ending = Ending::draw(overrides, stages_rows, random);
+        let mut steps = faults::draw(&Fault::allowed(overrides), random);
+        // Faults cost less between few operations, and a lull shows the waits that only traffic would end.
+        let operations = choose(random, &[None, Some(2), Some(4), Some(8)]);
+        for step in &mut steps {
+            step.operations = operations;
+        }
+        if ending == Ending::OutageOf(Aim::Uploading) {
+            steps.push(Step::ABSENCE);
+        }
+        let closing_operations = choose(random, &[None, Some(4), Some(12), Some(24)]);
         let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[1, 6, 15, 40]));
-        Self { actions, pause_rounds, steps, ending }
+        Self { actions, pause_rounds, steps, ending, closing_operations }
     }
 }

@@ -11,6 +11,9 @@ use crate::hardware::draw::{Dice, below, chance};
 
 pub const CHANNEL: &str = "news";
 
+/// Each row has so many bytes beside its counter.
+pub const PADDING_BYTES: usize = 300;
+
 const READ: &str = "SELECT k, n FROM counters";
 
 pub const SETUP: [Statement; 3] = [
@@ -130,7 +133,7 @@ impl Statement {
             Self::ReadAtPosition(position) => format!("{READ} AS OF SYSTEM TIME {position}"),
             Self::ReadAtTime(time) => format!("{READ} AS OF SYSTEM TIME {}", AsOf::Time(time)),
             Self::Write(Write::Increment(_)) => {
-                let insert = "INSERT INTO counters AS c VALUES ($1 / $2, 1, repeat('x', 300))";
+                let insert = format!("INSERT INTO counters AS c VALUES ($1 / $2, 1, repeat('x', {PADDING_BYTES}))");
                 format!("{insert} ON CONFLICT (k) DO UPDATE SET n = c.n + 1 RETURNING n")
             }
             Self::Write(Write::Delete(_)) => "DELETE FROM counters WHERE k = $1 / $2 RETURNING n".into(),

@@ -17,8 +17,7 @@ use super::faults::Fault;
 use super::machine::{FaultEnds, Machine, Node, Process, ROUND_MS, SKEW_ROUNDS, files, new_disk, true_time};
 use super::model::Model;
 use super::network::{Content, Network};
-
-use super::scenario::{Episode, Scenario};
+use super::scenario::{Episode, Quota, Scenario};
 use super::statement::SETUP;
 use super::{Broken, choose};
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
@@ -26,6 +25,9 @@ use crate::orrery::monitor;
 
 /// A node has at most so many backups under way.
 const MAX_BACKUPS: usize = 2;
+
+/// On a slow disk, a turn that writes takes fewer rounds than this.
+const SLOWEST_TURN_ROUNDS: u64 = 12;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
@@ -49,6 +51,8 @@ pub struct World<'a> {
     pub phase: Phase,
     /// `None` while the clients begin nothing new.
     pub episode: Option<&'a Episode>,
+    /// What is left of the present quota.
+    pub quota: Quota,
     pub machines: Vec<Machine>,
     pub clients: Vec<Client>,
     pub network: Network,
@@ -85,6 +89,7 @@ impl<'a> World<'a> {
             round: 0,
             phase: Phase::Recovery,
             episode: None,
+            quota: None,
             clients: (1..=client::COUNT).map(Client::new).collect(),
             network: Network::default(),
             monitor: Monitor::new(usize::from(scenario.options.nodes) + 1),
@@ -198,22 +203,37 @@ impl<'a> World<'a> {
     fn begin_operations(&mut self) {
         let Some(episode) = self.episode.filter(|episode| !episode.actions.is_empty()) else { return };
         for index in 0..self.clients.len() {
-            if !self.clients[index].is_idle() || below(&mut self.dice, episode.pause_rounds.get().into()) > 0 {
+            if self.quota == Some(0)
+                || !self.clients[index].is_idle()
+                || below(&mut self.dice, episode.pause_rounds.get().into()) > 0
+            {
                 continue;
             }
+            self.quota = self.quota.map(|count| count - 1);
             let action = choose(&mut self.dice, &episode.actions);
             if let Some(statements) = action.statements(&self.model, true_time(self.round), &mut self.dice) {
                 let (clients, mut context) = self.clients();
                 clients[index].begin(statements, &mut context);
-            } else if let Some(process) = &mut self.machines[usize::from(self.clients[index].gateway) - 1].process
-&& process.backups.len() < MAX_BACKUPS
-// Garbage collection waits for backups, so an unbroken series of them would hold up a VACUUM for ever.
-&& (self.phase == Phase::Faults || process.backups.is_empty() && process.node.backlog().unanswered == 0)
-            {
-                self.record.event(format_args!("a backup of n{} begins", process.node.id()));
-                process.backups.push(RunningBackup::begin(&process.node, self.round, &self.model));
+            } else {
+                self.begin_backup(self.clients[index].gateway);
             }
         }
+    }
+
+    fn begin_backup(&mut self, id: u8) {
+        let Some(Process { node, backups, .. }) = &mut self.machines[usize::from(id) - 1].process else { return };
+        // Garbage collection waits for backups, so an unbroken series of them would hold up a VACUUM for ever.
+        let is_harmless = self.phase == Phase::Faults || backups.is_empty() && node.backlog().unanswered == 0;
+        if is_harmless && backups.len() < MAX_BACKUPS {
+            self.record.event(format_args!("a backup of n{id} begins"));
+            self.record.counts.unknown += 1;
+            backups.push(RunningBackup::begin(node, self.round, &self.model));
+        }
+    }
+
+    /// Lets the clients begin the closing operations of the episode.
+    pub fn renew_quota(&mut self) {
+        self.quota = self.episode.and_then(|episode| episode.closing_operations);
     }
 
     fn continue_backups(&mut self, id: u8) -> Result<(), Broken> {
@@ -222,7 +242,8 @@ impl<'a> World<'a> {
         };
         for mut backup in std::mem::take(&mut process.backups) {
             if chance(&mut self.dice, 700_000)
-                || disk.unseen(|| backup.step(&mut process.node, self.phase, &mut self.model))?
+                || disk
+                    .unseen(|| backup.step(&mut process.node, self.phase, &mut self.model, &mut self.record.counts))?
             {
                 process.backups.push(backup);
             }
@@ -276,6 +297,9 @@ impl<'a> World<'a> {
         if !machine.disk.is_running() {
             self.kill(id);
             return Ok(());
+        }
+        if self.round < machine.until.slow && (process.ready.persisted.is_some() || !process.ready.applied.is_empty()) {
+            machine.until.paused = self.round + below(&mut self.dice, SLOWEST_TURN_ROUNDS);
         }
         let node = &process.node;
         if standing(node) != before {
