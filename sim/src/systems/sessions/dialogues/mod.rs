@@ -13,7 +13,6 @@ mod monitoring;
 mod operators;
 mod policies;
 mod privileges;
-mod queries;
 mod queues;
 mod races;
 mod rows;
@@ -127,12 +126,12 @@ impl Topic {
             Self::Policies => policies::hold,
             Self::Prepared => |scene, steps| session::hold(scene, steps, Some(Feature::Prepared)),
             Self::Privileges => privileges::hold,
-            Self::Queries => queries::hold,
+            Self::Queries => |scene, steps| algebra::hold(scene, steps, algebra::Focus::Rewrites),
             Self::Schemas => schemas::hold,
             Self::Startup => startup::hold,
             Self::Transactions => |scene, steps| session::hold(scene, steps, None),
             Self::Values => values::hold,
-            Self::Algebra => algebra::hold,
+            Self::Algebra => |scene, steps| algebra::hold(scene, steps, algebra::Focus::Trees),
             Self::Races => races::hold,
             Self::Queues => queues::hold,
             Self::Versions => versions::hold,

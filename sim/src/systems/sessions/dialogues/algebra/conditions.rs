@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::expressions::{Operator, binary, list};
+use super::expressions::{Operator, binary};
 use super::tree::{Alias, Expression, Generator};
 use crate::systems::sessions::dialogues::rows::Value;
 
@@ -15,6 +15,7 @@ const AT_MOST: Operator = ("@ <= #", |a, b| compare(a, b, Ordering::is_le));
 const GREATER: Operator = ("@ > #", |a, b| compare(a, b, Ordering::is_gt));
 const AT_LEAST: Operator = ("@ >= #", |a, b| compare(a, b, Ordering::is_ge));
 const SAME: Operator = ("(@ IS NOT DISTINCT FROM #)", |a, b| Some(i64::from(a == b)));
+const DIFFERENT: Operator = ("(@ IS DISTINCT FROM #)", |a, b| Some(i64::from(a != b)));
 
 pub const COMPARISONS: [Operator; 6] = [EQUAL, UNEQUAL, LESS, AT_MOST, GREATER, AT_LEAST];
 
@@ -22,7 +23,13 @@ type Test = (&'static str, fn(Value) -> Value);
 
 const NOT: Test = ("NOT @", not);
 const IS_NULL: Test = ("(@) IS NULL", |value| Some(i64::from(value.is_none())));
-const TRUTH_TESTS: [Test; 5] = [
+const IS_NOT_NULL: Test = ("(@) IS NOT NULL", |value| Some(i64::from(value.is_some())));
+const TRUTH_TESTS: [Test; 10] = [
+    ("(@) IS UNKNOWN", IS_NULL.1),
+    ("(@) IS NOT UNKNOWN", IS_NOT_NULL.1),
+    ("(@) IS FALSE", |truth| not(truth).or(Some(0))),
+    ("((@) = false)", not),
+    ("CASE WHEN @ THEN false ELSE true END", |truth| not(truth).or(Some(1))),
     IS_NULL,
     ("(@) IS TRUE", |truth| truth.or(Some(0))),
     ("(@) IS NOT TRUE", |truth| not(truth).or(Some(1))),
@@ -32,6 +39,16 @@ const TRUTH_TESTS: [Test; 5] = [
 
 /// Equal values can have different texts, as 1.0 and 1.00 do. No cache may take one for the other.
 const KEEPS_ITS_TEXT: Test = ("(SELECT @::text) = @::text", |value| value.map(|_| 1));
+
+/// Tests against a list, and whether they are negated.
+const LISTS: [(&str, bool); 6] = [
+    ("IN (@)", false),
+    ("IN (@)", false),
+    ("= ANY (ARRAY[@])", false),
+    ("NOT IN (@)", true),
+    ("NOT IN (@)", true),
+    ("<> ALL (ARRAY[@])", true),
+];
 
 type Pattern = (&'static str, fn(&str) -> bool);
 
@@ -72,7 +89,98 @@ pub fn always() -> Expression {
     Expression::new("true".into(), |_| Some(1))
 }
 
+/// For SQL that has its negation within, as NOT IN does.
+fn negated_if(is_negated: bool, condition: Expression) -> Expression {
+    if is_negated { tested(("@", not), condition) } else { condition }
+}
+
+/// `template` has the list in place of `@`.
+fn is_among(own: Expression, template: &str, items: Vec<Expression>) -> Expression {
+    let texts: Vec<&str> = items.iter().map(|item| item.sql.as_str()).collect();
+    Expression::new(format!("{} {}", own.sql, template.replace('@', &texts.join(", "))), move |bindings| {
+        items.iter().map(|item| equal(own.value(bindings), item.value(bindings))).fold(Some(0), or)
+    })
+}
+
 impl Generator<'_> {
+    pub fn truth_constant(&mut self) -> Expression {
+        let (sql, truth) = self.scene.choose(&[("true", Some(1)), ("false", Some(0)), ("NULL::boolean", None)]);
+        Expression::new(sql.into(), move |_| truth)
+    }
+
+    /// A short condition on one column.
+    pub fn column_test(&mut self, outer: &[Alias], alias: Alias) -> Expression {
+        let own = self.column_of(alias);
+        let own = self.computed(outer, own);
+        let test = match self.scene.below(8) {
+            0 => tested(self.scene.choose(&[IS_NULL, IS_NOT_NULL]), own),
+            1 => binary(self.scene.choose(&[SAME, DIFFERENT]), own, self.operand(outer)),
+            2 => return binary(EQUAL, own, self.operand(outer)),
+            _ => self.key_range(outer, own),
+        };
+        self.maybe_tested(test)
+    }
+
+    /// AND, OR and NOT over three short conditions, so that these repeat.
+    pub fn formula(&mut self, outer: &[Alias], aliases: &[Alias]) -> Expression {
+        let atoms = [(); 3].map(|()| {
+            let [first, second] = [(); 2].map(|()| self.scene.choose(aliases));
+            match self.scene.below(10) {
+                0 => self.truth_constant(),
+                1 | 2 => self.comparison(first, second),
+                3..7 => binary(self.scene.choose(&COMPARISONS), self.column_of(first), self.operand(outer)),
+                _ => self.column_test(outer, first),
+            }
+        });
+        let [top, below] = self.scene.choose(&[[OR, AND], [OR, AND], [AND, OR], [AND, AND], [OR, OR]]);
+        let branches = (0..self.scene.choose(&[2, 2, 2, 3])).map(|number| {
+            let first = atoms[number].clone();
+            if self.scene.one_in(3) {
+                return first;
+            }
+            let second = atoms[(number + 1 + self.scene.below(2)) % 3].clone();
+            binary(below, first, self.maybe_tested(second))
+        });
+        let whole = branches.reduce(|a, b| binary(top, a, b)).expect("there are branches");
+        self.maybe_tested(whole)
+    }
+
+    pub fn comparison(&mut self, left: Alias, right: Alias) -> Expression {
+        binary(self.scene.choose(&COMPARISONS), self.column_of(left), self.column_of(right))
+    }
+
+    /// Restricts a column to one value, which is mostly `sought`, or to a list with it.
+    pub fn point(&mut self, outer: &[Alias], own: Expression, sought: Value) -> Expression {
+        if sought.is_none() {
+            return tested(IS_NULL, own);
+        }
+        let value = if outer.is_empty() || self.scene.one_in(2) { self.constant(sought) } else { self.operand(outer) };
+        let value = self.maybe_trapped(value);
+        match self.scene.below(8) {
+            0 | 1 => is_among(own, "IN (@)", vec![value, self.operand(outer)]),
+            2 => is_among(own, "= ANY (ARRAY[@])", vec![value, self.operand(outer)]),
+            3 => binary(OR, binary(EQUAL, own.clone(), value), tested(IS_NULL, own)),
+            _ => binary(EQUAL, own, value),
+        }
+    }
+
+    /// Compares two columns with two values, as rows.
+    fn row_comparison(&mut self, outer: &[Alias], alias: Alias) -> Expression {
+        let [a, b] = [(); 2].map(|()| self.column_of(alias));
+        let [x, y] = [(); 2].map(|()| self.operand(outer));
+        let (whole, of_first) = self.scene.choose(&[
+            (LESS, LESS),
+            (AT_MOST, LESS),
+            (GREATER, GREATER),
+            (AT_LEAST, GREATER),
+            (UNEQUAL, UNEQUAL),
+        ]);
+        let right = format!("({}{}, {})", self.scene.choose(&["", "", "SELECT "]), x.sql, y.sql);
+        let sql = whole.0.replace('@', &format!("({}, {})", a.sql, b.sql)).replace('#', &right);
+        let is_tied = if whole.0 == UNEQUAL.0 { always() } else { binary(EQUAL, a.clone(), x.clone()) };
+        binary(OR, binary(of_first, a, x), binary(AND, is_tied, binary(whole, b, y))).spelled(sql)
+    }
+
     pub fn equality(&mut self, left: Alias, right: Alias) -> Expression {
         let [a, b] = [left, right].map(|alias| {
             let own = self.column_of(alias);
@@ -87,7 +195,7 @@ impl Generator<'_> {
         if self.scene.one_in(2) {
             return self.equality(alias, outer);
         }
-        binary(self.scene.choose(&COMPARISONS), self.column_of(alias), self.column_of(outer))
+        self.comparison(alias, outer)
     }
 
     /// A condition that is mostly about `alias`.
@@ -114,9 +222,9 @@ impl Generator<'_> {
     }
 
     pub fn maybe_tested(&mut self, inner: Expression) -> Expression {
-        match self.scene.below(12) {
+        match self.scene.below(14) {
             0..3 => tested(NOT, inner),
-            3 => tested(self.scene.choose(&TRUTH_TESTS), inner),
+            3 | 4 => tested(self.scene.choose(&TRUTH_TESTS), inner),
             _ => inner,
         }
     }
@@ -125,29 +233,38 @@ impl Generator<'_> {
     pub fn key_range(&mut self, outer: &[Alias], own: Expression) -> Expression {
         let first = self.operand(outer);
         let first = self.maybe_trapped(first);
-        match self.scene.below(12) {
-            0 => tested(IS_NULL, own),
+        match self.scene.below(16) {
+            0 => tested(self.scene.choose(&[IS_NULL, IS_NULL, IS_NOT_NULL]), own),
             1 | 2 => {
-                let items = list([first, self.operand(outer), self.operand(outer)]);
-                let test = items.within(self.scene.choose(&["IN (@)", "IN (@)", "= ANY (ARRAY[@])"]));
-                Expression::new(format!("{} {}", own.sql, test.sql), move |bindings| {
-                    items.value(bindings).into_iter().map(|item| equal(own.value(bindings), item)).fold(Some(0), or)
-                })
+                let mut items = vec![first];
+                items.extend((0..self.scene.below(4)).map(|_| self.operand(outer)));
+                let (template, is_negated) = self.scene.choose(&LISTS);
+                negated_if(is_negated, is_among(own, template, items))
             }
-            3 => {
+            3 | 4 => {
                 let high = self.operand(outer);
-                let sql = format!("{} BETWEEN {} AND {}", own.sql, first.sql, high.sql);
-                binary(AND, binary(AT_LEAST, own.clone(), first), binary(AT_MOST, own, high)).spelled(sql)
+                let is_negated = self.scene.one_in(3);
+                let words = if is_negated { "NOT BETWEEN" } else { "BETWEEN" };
+                let sql = format!("{} {words} {} AND {}", own.sql, first.sql, high.sql);
+                let between = binary(AND, binary(AT_LEAST, own.clone(), first), binary(AT_MOST, own, high));
+                negated_if(is_negated, between.spelled(sql))
             }
-            4..7 => {
-                let operator = self.scene.choose(&[AND, OR, OR]);
+            11 | 12 => {
+                // Two bounds that just meet, or just contradict each other.
+                let second = if self.scene.one_in(2) { first.clone() } else { self.operand(outer) };
+                let [a, b] = [first, second].map(|bound| binary(self.scene.choose(&COMPARISONS), own.clone(), bound));
+                binary(AND, a, b)
+            }
+            5 | 6 => {
+                let operator = self.scene.choose(&[AND, OR, OR, OR]);
                 binary(operator, self.key_range(outer, own.clone()), self.key_range(outer, own))
             }
             7 | 8 => binary(EQUAL, own, first),
-            10 if self.domain.encode == "@" => {
-                // An integer key cannot hold this bound.
-                let doubled = 2 * self.scene.below(6) as i64 - 3;
-                let sql = format!("{}{}", doubled as f64 / 2.0, self.scene.choose(&["", "::float8"]));
+            10 if !self.domain.halves.is_empty() => {
+                // A key cannot hold this bound.
+                let below = self.scene.below(5) as i64 - 2;
+                let doubled = 2 * below + 1;
+                let sql = self.scene.choose(self.domain.halves).replace('@', &(self.domain.text)(below));
                 let own = Expression::new(own.sql.clone(), move |bindings| Some(2 * own.value(bindings)?));
                 binary(self.scene.choose(&COMPARISONS), own, Expression::new(sql, move |_| Some(doubled)))
             }
@@ -163,14 +280,8 @@ impl Generator<'_> {
             0..6 if self.operators_left > 0 => self.quantified_subquery(scope, alias),
             6..13 => self.key_range(&others, own),
             13 => tested(IS_NULL, self.number(scope, alias)),
-            14 => binary(SAME, own, self.operand(scope)),
-            15 => {
-                let second = self.column_of(alias);
-                let [x, y] = [(); 2].map(|()| self.operand(&others));
-                let sql = format!("({}, {}) >= ({}, {})", own.sql, second.sql, x.sql, y.sql);
-                let of_tie = binary(AND, binary(EQUAL, own.clone(), x.clone()), binary(AT_LEAST, second, y));
-                binary(OR, binary(GREATER, own, x), of_tie).spelled(sql)
-            }
+            14 => binary(self.scene.choose(&[SAME, DIFFERENT]), own, self.operand(scope)),
+            15 => self.row_comparison(&others, alias),
             16..19 if self.domain.widest() == "text" => {
                 let (pattern, matches) = self.scene.choose(&PATTERNS);
                 let text = self.domain.text;
@@ -179,6 +290,7 @@ impl Generator<'_> {
                 })
             }
             16 if ["numeric", "float8"].contains(&self.domain.widest()) => tested(KEEPS_ITS_TEXT, own),
+            19 if self.scene.one_in(2) => self.truth_constant(),
             _ => binary(self.scene.choose(&COMPARISONS), self.number(scope, alias), self.operand(scope)),
         };
         self.maybe_tested(predicate)

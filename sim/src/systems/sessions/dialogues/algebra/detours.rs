@@ -1,9 +1,19 @@
-//! Queries that return their input unchanged, so they need no model: through arrays, series, and volatile functions.
+//! Queries that return their input unchanged, so they need no model: through arrays, volatile functions, and ambiguous names.
 
 use super::tree::{Alias, Generator, Relation};
 
 /// `@` is the input, and `#` a number that differs for each row of `v`.
-const DETOURS: [&str; 12] = [
+const DETOURS: [&str; 22] = [
+    "SELECT a AS b, b AS a, c FROM @ ORDER BY a, v.a, b IS NULL",
+    "SELECT a, b, (SELECT c FROM (SELECT v.c AS a) v (c)) FROM @",
+    "SELECT x.* FROM @, LATERAL (SELECT v.*) x",
+    "SELECT y.* FROM @, LATERAL (SELECT v.b) x, LATERAL (SELECT a, x.b, (SELECT (SELECT c))) y",
+    "SELECT (SELECT min(v.a)), (SELECT v.b), max(c) FROM @ GROUP BY #, b",
+    "SELECT a, b, first_value(c) OVER (w ORDER BY b) FROM @ WINDOW w AS (PARTITION BY c)",
+    "WITH g AS (SELECT c, a, b FROM @) SELECT * FROM (WITH g AS (SELECT a, b, c FROM g) SELECT * FROM g) h",
+    "WITH g AS (SELECT * FROM @), h AS (SELECT * FROM g) SELECT * FROM h INTERSECT ALL SELECT * FROM g",
+    "WITH g AS (SELECT * FROM @) SELECT * FROM g WHERE (a, b) IS NULL UNION ALL SELECT * FROM g WHERE NOT (a, b) IS NULL",
+    "WITH g AS (SELECT * FROM @) SELECT a, b, c FROM (SELECT DISTINCT c, a FROM g) h NATURAL RIGHT JOIN g",
     "SELECT unnest(array_agg(a)), unnest(array_agg(b)), unnest(array_agg(c)) FROM @",
     "SELECT a, b, unnest(array_agg(c)) FROM @ GROUP BY a, b",
     "SELECT a, b, e FROM @, unnest(ARRAY[b, c, a]) WITH ORDINALITY u (e, n) WHERE n = 2",

@@ -1,5 +1,6 @@
 //! Expressions whose values are numbers of the domain.
 
+use super::Focus;
 use super::tables::{self, SMALLEST};
 use super::tree::{Alias, Expression, Generator, Node, WORK_PER_CALL, column};
 use crate::systems::sessions::dialogues::rows::{Row, Value};
@@ -18,8 +19,13 @@ const OF_INTEGERS: [Operator; 5] = [
     ("CASE WHEN # <> 0 THEN @ / # END", |a, b| a?.checked_div(b?)),
 ];
 
-const OF_ANY_TYPE: [Operator; 3] =
-    [("coalesce(@, #)", Option::or), ("greatest(@, #)", Ord::max), ("nullif(@, #)", |a, b| a.filter(|_| a != b))];
+const OF_ANY_TYPE: [Operator; 5] = [
+    ("coalesce(#, @)", |a, b| b.or(a)),
+    ("CASE # WHEN @ THEN NULL ELSE @ END", |a, b| a.filter(|_| a != b)),
+    ("coalesce(@, #)", Option::or),
+    ("greatest(@, #)", Ord::max),
+    ("nullif(@, #)", |a, b| a.filter(|_| a != b)),
+];
 
 /// A setting with its values in the two sessions, and an integer that is 0 in the first session and 1 in the second.
 pub type SessionSetting = (&'static str, [&'static str; 2], &'static str);
@@ -58,7 +64,11 @@ impl Generator<'_> {
                 .encoded(&Expression::new(self.session_number.into(), |bindings| Some(bindings.session)));
         }
         if scope.is_empty() || self.scene.one_in(scope.len() + 1) {
-            let value = tables::value(self.scene, 7);
+            let value = if self.scene.one_in(3) {
+                self.favourite_value
+            } else {
+                tables::value(self.scene, self.focus.spread())
+            };
             return self.constant(value);
         }
         let alias = self.scene.choose(scope);
@@ -135,7 +145,7 @@ impl Generator<'_> {
 
     /// A select list, with one item for each of `aliases`.
     pub fn projection(&mut self, scope: &[Alias], aliases: [Alias; 3]) -> Node<Row> {
-        if self.scene.one_in(3) {
+        if self.scene.below(3) <= usize::from(self.focus == Focus::Rewrites) {
             return list([0, 1, 2].map(|place| column(aliases[place], place)));
         }
         list(aliases.map(|alias| self.number(scope, alias)))

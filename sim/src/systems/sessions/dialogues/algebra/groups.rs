@@ -46,6 +46,10 @@ fn sum(all: &[i64]) -> Value {
     all.iter().copied().reduce(|a, b| a + b)
 }
 
+fn filter_clause(filter: Option<&Expression>) -> String {
+    filter.map_or_else(String::new, |filter| format!(" FILTER (WHERE {})", filter.sql))
+}
+
 fn quadrupled_mean(all: &[i64]) -> Value {
     Some((4 * sum(all)?).div_euclid(all.len() as i64))
 }
@@ -135,12 +139,21 @@ impl Generator<'_> {
         if let Some(order) = &order {
             argument = argument.within(&format!("@ ORDER BY {}", order.sql(alias)));
         }
-        let clause = filter.as_ref().map_or_else(String::new, |filter| format!(" FILTER (WHERE {})", filter.sql));
+        let clause = filter_clause(filter.as_ref());
         let mut sql = call.replace('@', &argument.sql).replace('#', &(clause + over));
         if signature != Signature::Values {
             sql = self.domain.encode.replace('@', &sql);
         }
         Aggregate { sql, alias, argument, is_distinct, order, filter, fold }
+    }
+
+    /// MIN or MAX of a bare column.
+    pub fn extreme(&mut self, scope: &[Alias], alias: Alias, place: usize) -> Aggregate {
+        let (call, _, fold) = self.scene.choose(&[MIN, MAX]);
+        let argument = column(alias, place);
+        let filter = self.scene.one_in(10).then(|| self.column_test(scope, alias));
+        let sql = call.replace('@', &argument.sql).replace('#', &filter_clause(filter.as_ref()));
+        Aggregate { sql, alias, argument, is_distinct: false, order: None, filter, fold }
     }
 
     pub fn group(&mut self, scope: &[Alias]) -> Relation {
@@ -149,8 +162,8 @@ impl Generator<'_> {
         let used: Vec<usize> = (0..2).filter(|&key: &usize| sets.iter().any(|set| set[key])).collect();
         // Only their positions can tell two equal keys apart.
         let is_by_position = used.len() == 2 && self.scene.one_in(4);
-        let first = self.place();
-        let second = (first + usize::from(!is_by_position) + self.scene.below(2)) % 3;
+        let [first, second, _] = self.order().places();
+        let second = if is_by_position && self.scene.one_in(2) { first } else { second };
         let keys = [first, second].map(|place| self.computed(&[], column(alias, place)));
         let names = if is_by_position { ["1", "2"] } else { keys.each_ref().map(|key| key.sql.as_str()) };
         let mut clauses = clause.replace('@', names[0]).replace('#', names[1]);
@@ -169,6 +182,7 @@ impl Generator<'_> {
             clauses = format!("{clauses} HAVING {}", template.replace('@', &aggregate.sql).replace('#', &bound.sql));
             move |rows: &[Row], bindings: &mut Bindings| compare(aggregate.of(rows, bindings), bound.value(bindings))
         });
+        self.latest_order = Order::ascending(&[0, 1, 2]);
         Relation::new(format!("SELECT {} FROM {} {clauses}", items.join(", "), input.sql), move |bindings| {
             let rows = input.rows(bindings);
             let mut result = Vec::new();

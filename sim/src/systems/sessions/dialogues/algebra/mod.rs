@@ -6,6 +6,8 @@
 //!
 //! Between two runs of a statement, rows, indexes and transactions change, and a second client may run it at an older
 //! snapshot or with another setting. So cached plans and results must notice what they depend on.
+//!
+//! A dialogue has one [`Focus`], and several *rounds*. Each round has new tables, since many bugs need a certain key or type.
 
 mod conditions;
 mod detours;
@@ -15,6 +17,7 @@ mod groups;
 mod joins;
 mod order;
 mod relations;
+mod rewrites;
 mod statements;
 mod subqueries;
 mod tables;
@@ -32,23 +35,54 @@ use engine_postgres::message::{Bind, Frontend};
 use self::domain::{Domain, INT4};
 use self::expressions::SESSION_SETTINGS;
 use self::statements::{Root, Statement};
-use self::tables::DOCUMENTS;
+use self::tables::{DOCUMENTS, SMALLEST};
 use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::orrery::{NodeDisk, encryption};
-use crate::systems::sessions::client::{Client, bind, execute, parse};
+use crate::systems::sessions::client::{Client, bind, execute, parse, query};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::{Scene, Store};
 use scenarios::streams::stream;
 
-const STATEMENTS_PER_STEP: usize = 8;
 /// The model is much cheaper than the database, so it picks the trees that are worth running.
 const DRAWS_PER_STATEMENT: usize = 8;
 const RUNS_PER_STATEMENT: usize = 3;
 
 const WRITER: usize = 0;
 const READER: usize = 1;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Focus {
+    /// Operators that work together, on enough rows to spill. Each statement runs several times.
+    Trees,
+    /// The [rules of the optimizer](rewrites). They need few rows and one run, but many statements.
+    Rewrites,
+}
+
+impl Focus {
+    fn statements_per_step(self) -> usize {
+        match self {
+            Self::Trees => 7,
+            Self::Rewrites => 32,
+        }
+    }
+
+    fn steps_per_round(self) -> u8 {
+        match self {
+            Self::Trees => 4,
+            Self::Rewrites => 2,
+        }
+    }
+
+    /// How many different numbers the constants and parameters mostly are.
+    fn spread(self) -> usize {
+        match self {
+            Self::Trees => 7,
+            Self::Rewrites => 4,
+        }
+    }
+}
 
 struct Session {
     client: Client,
@@ -59,26 +93,34 @@ struct Session {
 
 struct Dialogue<'s> {
     scene: &'s mut Scene,
+    focus: Focus,
     domain: &'static Domain,
     session_number: &'static str,
     committed: Tables,
+    /// Whether the present statement needs no plan for later.
+    runs_once: bool,
     sessions: [Session; 2],
 }
 
-pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    match scene.below(12) {
-        0 => converse(scene, steps),
-        1 => {
-            scene.start_node();
-            converse(scene, steps)
-        }
-        // The scenario's store with its tiny buffers, and the step checks, would take half of the time.
-        _ => tuning::with_knobs(&[("check.skip", 1)], || {
-            scene.database = plain_database(scene.choose(&[0, 1 << 16, 1 << 20]));
-            scene.maintenance_ppm = 0;
-            converse(scene, steps)
-        }),
+pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
+    for done in (0..steps).step_by(focus.steps_per_round().into()) {
+        let steps = focus.steps_per_round().min(steps - done);
+        scene.node = None;
+        match scene.below(24) {
+            0..4 if done == 0 => converse(scene, steps, focus),
+            4 => {
+                scene.start_node();
+                converse(scene, steps, focus)
+            }
+            // The scenario's store with its tiny buffers, and the step checks, would take half of the time.
+            _ => tuning::with_knobs(&[("check.skip", 1), ("postgres.flush_bytes", 1 << 13)], || {
+                scene.database = plain_database(scene.choose(&[0, 1 << 16, 1 << 20]));
+                scene.maintenance_ppm = 0;
+                converse(scene, steps, focus)
+            }),
+        }?;
     }
+    Ok(())
 }
 
 /// An empty database with a disk for temporary files.
@@ -91,7 +133,7 @@ fn plain_database(result_cache_bytes: usize) -> Database<Store> {
     database
 }
 
-fn converse(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+fn converse(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
     scene.database.allow_workers(Box::new(tuning::OneWorker));
     let (setting, values, session_number) = scene.choose(&SESSION_SETTINGS);
     let mut connect = |number: usize| {
@@ -101,10 +143,11 @@ fn converse(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     };
     let mut sessions = [connect(WRITER)?, connect(READER)?];
     let domain = Domain::draw(scene);
-    let (tables, sql) = tables::create(scene, domain);
+    let (tables, sql) = tables::create(scene, focus, domain);
     sessions[WRITER].client.set_up(&sql)?;
-    let mut dialogue = Dialogue { scene, domain, session_number, committed: Rc::new(tables), sessions };
-    for _ in 0..usize::from(steps) * STATEMENTS_PER_STEP {
+    let mut dialogue =
+        Dialogue { scene, focus, domain, session_number, committed: Rc::new(tables), runs_once: false, sessions };
+    for _ in 0..usize::from(steps) * focus.statements_per_step() {
         dialogue.try_statement()?;
     }
     dialogue.sessions.into_iter().try_for_each(|session| session.client.hang_up())
@@ -117,18 +160,22 @@ impl Dialogue<'_> {
     }
 
     fn draw_parameters(&mut self) -> Row {
-        std::array::from_fn(|_| tables::value(self.scene, 6))
+        std::array::from_fn(|_| tables::value(self.scene, self.focus.spread()))
     }
 
     fn try_statement(&mut self) -> Result<(), Wrong> {
-        let root = Root::draw(self.scene);
+        if self.scene.one_in(10) {
+            self.sessions[WRITER].client.set_up(&tuning::settings(self.scene))?;
+        }
+        let root = Root::draw(self.scene, self.focus);
         for _ in 0..DRAWS_PER_STATEMENT {
-            let statement =
-                Generator::new(self.scene, self.domain, self.session_number, &self.committed).statement(root);
+            let statement = Generator::new(self.scene, self.focus, self.domain, self.session_number, &self.committed)
+                .statement(root);
             let parameters = self.draw_parameters();
             let Some(expected) = self.evaluate(WRITER, &statement, parameters) else { continue };
             // Empty inputs have their own shortcuts, and wrong rows can also appear from nothing.
-            if !expected.is_dull || self.scene.one_in(6) {
+            let odds = if self.focus == Focus::Rewrites && !expected.rows.is_empty() { 1 } else { 5 };
+            if !expected.is_dull || self.scene.one_in(odds) {
                 return self.run_repeatedly(&statement, expected);
             }
         }
@@ -139,8 +186,9 @@ impl Dialogue<'_> {
         for session in &mut self.sessions {
             session.has_prepared = false;
         }
+        self.runs_once = expected.is_dull || self.focus == Focus::Rewrites && !self.scene.one_in(12);
         self.run(WRITER, statement, &expected)?;
-        if expected.is_dull {
+        if self.runs_once {
             return Ok(());
         }
         for _ in 1..RUNS_PER_STATEMENT {
@@ -161,8 +209,8 @@ impl Dialogue<'_> {
         {
             self.run(READER, statement, &other)?;
         }
-        while self.scene.one_in(4) {
-            self.change()?;
+        while self.scene.one_in(if self.focus == Focus::Rewrites { 2 } else { 4 }) {
+            self.change(statement)?;
             let number = if !statement.writes && self.scene.one_in(3) { READER } else { WRITER };
             if let Some(changed) = self.evaluate(number, statement, expected.parameters) {
                 self.run(number, statement, &changed)?;
@@ -171,10 +219,13 @@ impl Dialogue<'_> {
         Ok(())
     }
 
-    /// Changes rows or an index, or begins or ends a transaction.
-    fn change(&mut self) -> Result<(), Wrong> {
+    /// Changes a table of the statement, or begins or ends a transaction.
+    fn change(&mut self, statement: &Statement) -> Result<(), Wrong> {
         let [writer, reader] = &mut self.sessions;
-        let table = self.scene.below(DOCUMENTS);
+        let read: Vec<usize> =
+            (0..DOCUMENTS).filter(|&table| statement.tree.sql.contains(&self.committed[table].name)).collect();
+        // The function reads the smallest table.
+        let table = if read.is_empty() || self.scene.one_in(6) { SMALLEST } else { self.scene.choose(&read) };
         match self.scene.below(16) {
             0 if reader.transaction.is_none() => {
                 reader.transaction = Some(Rc::clone(&self.committed));
@@ -192,7 +243,7 @@ impl Dialogue<'_> {
                 writer.client.set_up("COMMIT")
             }
             4..7 if reader.transaction.is_none() && writer.transaction.is_none() => {
-                writer.client.set_up(&self.committed[table].tune(self.scene))
+                writer.client.set_up(&Rc::make_mut(&mut self.committed)[table].alter(self.scene))
             }
             _ => {
                 let tables = Rc::make_mut(writer.transaction.as_mut().unwrap_or(&mut self.committed));
@@ -204,24 +255,28 @@ impl Dialogue<'_> {
     fn run(&mut self, number: usize, statement: &Statement, expected: &Evaluation) -> Result<(), Wrong> {
         let Session { client, transaction, has_prepared } = &mut self.sessions[number];
         let sql = &statement.tree.sql;
-        let mut messages = Vec::new();
-        if !std::mem::replace(has_prepared, true) {
-            client.set_up("DEALLOCATE ALL")?;
-            let [a, b, c] = [(); 3].map(|()| self.scene.choose(self.domain.types).1);
-            messages.push(parse("tree", sql, &[a, b, c, INT4.1]));
-        }
         let trigger = expected.draw_trigger(self.scene);
-        let texts =
-            expected.parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
-        let params = texts.map(|text| text.map(Into::into)).collect();
-        messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
+        let mut messages = Vec::new();
+        if self.runs_once && !sql.contains('$') {
+            messages.push(query(sql));
+        } else {
+            if !std::mem::replace(has_prepared, true) {
+                client.set_up("DEALLOCATE ALL")?;
+                let [a, b, c] = [(); 3].map(|()| self.scene.choose(self.domain.types).1);
+                messages.push(parse("tree", sql, &[a, b, c, INT4.1]));
+            }
+            let texts =
+                expected.parameters.iter().map(|value| value.map(self.domain.text)).chain([Some(trigger.to_string())]);
+            let params = texts.map(|text| text.map(Into::into)).collect();
+            messages.extend([Frontend::Bind(Bind { params, ..bind("", "tree") }), execute("", 0), Frontend::Sync]);
+        }
 
         let errors = expected.legal_errors(trigger);
         let is_undone = statement.writes || !errors.is_empty();
         if is_undone {
             client.set_up(if transaction.is_some() { "SAVEPOINT run" } else { "BEGIN" })?;
         }
-        let knobs = tuning::knobs(self.scene);
+        let knobs = if self.runs_once { tuning::cheap_knobs(self.scene) } else { tuning::knobs(self.scene) };
         let expected = &expected.rows;
         let is_right = match outcome(&tuning::with_knobs(&knobs, || client.ask(&messages))) {
             Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == *expected,

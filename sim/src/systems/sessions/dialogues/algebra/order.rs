@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::tree::{Alias, Generator, Relation, column};
+use super::tree::{Alias, COLUMNS, Generator, Relation, column};
 use crate::systems::sessions::dialogues::rows::Row;
 use crate::systems::sessions::scene::Scene;
 
@@ -30,6 +30,15 @@ impl Key {
         column(alias, self.place).within(self.template).sql
     }
 
+    fn direction(self) -> &'static str {
+        match (self.descends, self.nulls_first) {
+            (false, false) => "",
+            (false, true) => " ASC NULLS FIRST",
+            (true, false) => " DESC NULLS LAST",
+            (true, true) => " DESC",
+        }
+    }
+
     pub fn is_null(self, row: &Row) -> bool {
         row[self.place].is_none()
     }
@@ -52,8 +61,29 @@ impl Order {
         Self(keys.into())
     }
 
+    pub fn ascending(places: &[usize]) -> Self {
+        Self(places.iter().map(|&place| Key { place, descends: false, nulls_first: false, template: "@" }).collect())
+    }
+
+    /// This order, with its ties broken by the other one.
+    pub fn then(&self, other: &Self) -> Self {
+        let further = other.0.iter().filter(|key| self.0.iter().all(|own| own.place != key.place));
+        Self(self.0.iter().chain(further).copied().collect())
+    }
+
+    /// The columns of a total order.
+    pub fn places(&self) -> [usize; 3] {
+        std::array::from_fn(|at| self.0[at].place)
+    }
+
     pub fn prefix(&self, length: usize) -> Self {
         Self(self.0[..length].to_vec())
+    }
+
+    /// As the columns of an index.
+    pub fn definition(&self) -> String {
+        let keys = self.0.iter().map(|key| format!("{}{}", COLUMNS[key.place], key.direction()));
+        keys.collect::<Vec<_>>().join(", ")
     }
 
     pub fn columns(&self, alias: Alias) -> String {
@@ -61,11 +91,7 @@ impl Order {
     }
 
     pub fn sql(&self, alias: Alias) -> String {
-        let keys = self.0.iter().map(|key| {
-            let direction = if key.descends { "DESC" } else { "ASC" };
-            let nulls = if key.nulls_first { "FIRST" } else { "LAST" };
-            format!("{} {direction} NULLS {nulls}", key.sql(alias))
-        });
+        let keys = self.0.iter().map(|key| key.sql(alias) + key.direction());
         keys.collect::<Vec<_>>().join(", ")
     }
 
@@ -83,11 +109,32 @@ impl Order {
 }
 
 impl Generator<'_> {
+    /// A total order. Mostly the latest relation can have it without a sort, forwards or backwards, or misses it by one detail.
+    pub fn order(&mut self) -> Order {
+        if self.scene.one_in(4) {
+            self.latest_order = Order::total(self.scene);
+        }
+        let is_reversed = self.scene.one_in(3);
+        for key in &mut self.latest_order.0 {
+            let is_turned = is_reversed != self.scene.one_in(8);
+            key.descends ^= is_turned;
+            key.nulls_first ^= is_turned != self.scene.one_in(8);
+        }
+        self.latest_order.clone()
+    }
+
+    /// The order of a subquery decides no result, but the optimizer relies on it.
+    pub fn sort(&mut self, scope: &[Alias]) -> Relation {
+        let (alias, input) = self.filtered(scope);
+        let order = self.order().prefix(1 + self.scene.below(3));
+        input.within(&format!("SELECT * FROM @ ORDER BY {}", order.sql(alias)))
+    }
+
     /// Returns only the sort keys, so an order by fewer columns, which an index can have, also has one right result.
     pub fn limit(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
-        let order = Order::total(self.scene).prefix(self.scene.choose(&[1, 2, 3, 3]));
-        let places: [usize; 3] = std::array::from_fn(|item| order.0[item % order.0.len()].place);
+        let order = self.order().prefix(self.scene.choose(&[1, 2, 3, 3]));
+        let places = [0, 1, 2].map(|place| order.0.iter().find(|key| key.place == place).unwrap_or(&order.0[0]).place);
         let items = places.map(|place| column(alias, place).sql).join(", ");
         let limit = self.count(scope, &[0, 1, 1, 2, 3, 3, 5, 7, 16, 1000]);
         let offset = self.count(scope, &[0, 0, 0, 0, 1, 3, 9]);
@@ -105,8 +152,8 @@ impl Generator<'_> {
 
     pub fn limit_with_ties(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
-        let order = Order::total(self.scene).prefix(1 + self.scene.below(2));
-        let limit = 1 + self.scene.below(12);
+        let order = self.order().prefix(1 + self.scene.below(2));
+        let limit = self.scene.choose(&[1, 1, 2, 3, 4, 7, 12]);
         let sql =
             format!("SELECT * FROM {} ORDER BY {} FETCH FIRST {limit} ROWS WITH TIES", input.sql, order.sql(alias));
         Relation::new(sql, move |bindings| {
@@ -121,7 +168,7 @@ impl Generator<'_> {
 
     pub fn distinct_on(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
-        let order = Order::total(self.scene);
+        let order = self.order();
         let on = order.prefix(1 + self.scene.below(2));
         let sql =
             format!("SELECT DISTINCT ON ({}) * FROM {} ORDER BY {}", on.columns(alias), input.sql, order.sql(alias));

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Focus;
 use super::conditions::{AND, LESS, always};
 use super::expressions::{ADD, binary, list};
+use super::rewrites::draw_producer;
 use super::tables::DOCUMENTS;
 use super::tree::{Alias, Generator, Node, PARAMETERS, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::Row;
@@ -56,6 +58,9 @@ impl Generator<'_> {
             return self.select(scope);
         }
         self.operators_left -= 1;
+        if self.focus == Focus::Rewrites {
+            return draw_producer(self.scene)(self, scope);
+        }
         draw_operator(self.scene, scope.iter().any(|&alias| alias != PARAMETERS))(self, scope)
     }
 
@@ -72,6 +77,7 @@ impl Generator<'_> {
 
     pub fn table(&mut self, number: usize) -> (Alias, Relation) {
         let alias = self.alias();
+        self.latest_order = self.tables[number].draw_order(self.scene);
         let sql = format!("{} s{alias}", self.tables[number].name);
         (alias, Relation::new(sql, move |bindings| bindings.tables[number].rows.clone()))
     }
@@ -93,6 +99,9 @@ impl Generator<'_> {
             );
         }
         if self.scene.one_in(20) {
+            return self.nothing();
+        }
+        if self.scene.one_in(20) {
             let alias = self.alias();
             let [first, second] = [(); 2].map(|()| list([(); 3].map(|()| self.operand(scope))));
             let sql = format!("(VALUES ({}), ({})) s{alias} (a, b, c)", first.sql, second.sql);
@@ -104,6 +113,9 @@ impl Generator<'_> {
 
     /// An item of FROM, often with a WHERE that ties it to an outer row.
     pub fn filtered(&mut self, scope: &[Alias]) -> (Alias, Relation) {
+        if self.operators_left == 0 && self.common.is_empty() && self.scene.one_in(5) {
+            return self.key_scan(scope);
+        }
         let (alias, input) = self.source(scope);
         let mut conjuncts = Vec::new();
         if !scope.is_empty() && self.scene.one_in(3) {
@@ -119,7 +131,7 @@ impl Generator<'_> {
         (alias, input.filtered(alias, conjuncts))
     }
 
-    fn select(&mut self, scope: &[Alias]) -> Relation {
+    pub fn select(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
         let items = self.projection(&within(scope, alias), [alias; 3]);
         if !self.scene.one_in(3) {
@@ -129,13 +141,13 @@ impl Generator<'_> {
         Relation::new(all.sql.clone(), move |bindings| BTreeSet::from_iter(all.rows(bindings)).into_iter().collect())
     }
 
-    fn set_operation(&mut self, scope: &[Alias]) -> Relation {
+    pub fn set_operation(&mut self, scope: &[Alias]) -> Relation {
         let (name, count) = self.scene.choose(&SET_OPERATIONS);
         // With fewer different columns, the sides have more rows in common.
         let (items, places): (&str, [usize; 3]) =
             self.scene.choose(&[("*", [0, 1, 2]), ("b, c, b", [1, 2, 1]), ("c, c, c", [2; 3])]);
         let part = self.alias();
-        let sides = [(); 2].map(|()| self.filtered(scope).1);
+        let sides = [(); 2].map(|()| if self.scene.one_in(8) { self.nothing().1 } else { self.filtered(scope).1 });
         let sql = format!("SELECT {items} FROM {} {name} SELECT {items} FROM {}", sides[0].sql, sides[1].sql);
         Relation::new(sql, move |bindings| {
             let mut counts: BTreeMap<Row, [usize; 2]> = BTreeMap::new();
@@ -149,7 +161,7 @@ impl Generator<'_> {
         })
     }
 
-    fn with(&mut self, scope: &[Alias]) -> Relation {
+    pub fn with(&mut self, scope: &[Alias]) -> Relation {
         let name = self.alias();
         let query = if !scope.is_empty() && self.scene.one_in(2) {
             let (alias, input) = self.source(&[]);
@@ -163,7 +175,7 @@ impl Generator<'_> {
     }
 
     /// Each round joins the rows of the last one with a relation. The column `a` counts the rounds, or UNION ends the cycles.
-    fn recursive(&mut self, scope: &[Alias]) -> Relation {
+    pub fn recursive(&mut self, scope: &[Alias]) -> Relation {
         let name = self.alias();
         let cast = format!("(@)::{}", self.domain.widest());
         let of_start = if self.scene.one_in(2) { scope } else { &[] };

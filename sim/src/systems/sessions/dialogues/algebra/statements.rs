@@ -1,8 +1,10 @@
 //! What a statement does with a tree: it returns the rows, or writes with them. All statements answer with integers.
 
+use super::Focus;
 use super::expressions::{ADD, binary, list};
 use super::order::Order;
 use super::relations::{Operator, draw_operator, projected};
+use super::rewrites::draw_consumer;
 use super::tables::{DOCUMENTS, UNCONSTRAINED};
 use super::tree::{Alias, Generator, Node, PARAMETERS, Relation, column, within};
 use crate::systems::sessions::dialogues::rows::Row;
@@ -23,9 +25,11 @@ pub enum Root {
 }
 
 impl Root {
-    pub fn draw(scene: &mut Scene) -> Self {
+    pub fn draw(scene: &mut Scene, focus: Focus) -> Self {
         match scene.below(16) {
             0 => Self::Write,
+            1 if focus == Focus::Rewrites => Self::Repetition(draw_consumer(scene)),
+            _ if focus == Focus::Rewrites => Self::Query(draw_consumer(scene)),
             1..5 => Self::Repetition(draw_operator(scene, true)),
             _ => Self::Query(draw_operator(scene, false)),
         }
@@ -34,7 +38,7 @@ impl Root {
 
 impl Generator<'_> {
     pub fn statement(&mut self, root: Root) -> Statement {
-        let scope: &[Alias] = if self.scene.one_in(4) { &[PARAMETERS] } else { &[] };
+        let scope: &[Alias] = if self.scene.one_in(6) { &[PARAMETERS] } else { &[] };
         let mut order = Order(Vec::new());
         let mut tree = match root {
             Root::Query(operator) => operator(self, scope),
@@ -43,8 +47,8 @@ impl Generator<'_> {
         };
         let (alias, input) = self.aliased(&tree);
         let decoded = input.within(&format!("SELECT {} FROM @", self.integers(alias).sql));
-        if self.scene.one_in(4) {
-            order = Order::total(self.scene).prefix(1 + self.scene.below(3));
+        if self.scene.one_in(3) {
+            order = self.order().prefix(1 + self.scene.below(3));
             tree = decoded.within(&format!("@ ORDER BY {}", order.sql(alias)));
         } else if self.domain.decode != "@" {
             tree = decoded;
@@ -77,7 +81,10 @@ impl Generator<'_> {
         let (head, joining, new) = if self.scene.one_in(3) {
             (format!("DELETE FROM {}", table.sql), "USING", column(alias, 2))
         } else {
-            let new = self.number(&inner, alias);
+            let mut new = self.number(&inner, alias);
+            if !self.tables[number].nullable[2] {
+                new = binary(("coalesce(@, #)", Option::or), new, column(alias, 2));
+            }
             (format!("UPDATE {} SET c = {}", table.sql, new.sql), "FROM", new)
         };
         let chosen = if self.scene.one_in(2) {

@@ -2,7 +2,7 @@
 
 use super::conditions::{AND, COMPARISONS, EQUAL, UNEQUAL, always, and, or};
 use super::expressions::{binary, list};
-use super::order::Order;
+
 use super::relations::projected;
 use super::tables::SMALLEST;
 use super::tree::{Alias, Expression, Generator, Relation, column, within};
@@ -10,7 +10,25 @@ use super::tree::{Alias, Expression, Generator, Relation, column, within};
 /// Stands for a scalar subquery with several rows. A query that succeeds has not needed that value, so any will do.
 const AMBIGUOUS: i64 = 77;
 
+/// With the least number of rows of which they leave one.
+const COUNTING_CLAUSES: [(&str, usize); 6] = [
+    ("LIMIT 0", usize::MAX),
+    ("LIMIT 1", 1),
+    ("LIMIT 1 OFFSET 1", 2),
+    ("OFFSET 1", 2),
+    ("HAVING count(*) > 1", 2),
+    ("GROUP BY ()", 0),
+];
+
 impl Generator<'_> {
+    /// An item of FROM with a WHERE that joins it to the row of `outer`.
+    fn partners(&mut self, scope: &[Alias], outer: Alias) -> (Alias, Relation) {
+        let order = self.latest_order.clone();
+        let (alias, input) = self.source(scope);
+        let on = self.join_condition(&within(scope, alias), outer, &order, alias);
+        (alias, input.filtered(alias, vec![on]))
+    }
+
     /// EXISTS, IN, ANY or ALL.
     pub fn quantified_subquery(&mut self, scope: &[Alias], outer: Alias) -> Expression {
         self.operators_left = self.operators_left.saturating_sub(1);
@@ -21,7 +39,13 @@ impl Generator<'_> {
                 Some(i64::from(!query.rows(bindings).is_empty()))
             });
         }
-        let (alias, input) = self.filtered(scope);
+        let (alias, input) = if self.scene.one_in(3) { self.partners(scope, outer) } else { self.filtered(scope) };
+        if self.scene.one_in(10) {
+            let (clause, least) = self.scene.choose(&COUNTING_CLAUSES);
+            return Expression::new(format!("EXISTS (SELECT 1 FROM {} {clause})", input.sql), move |bindings| {
+                Some(i64::from(input.rows(bindings).len() >= least))
+            });
+        }
         let [a, b] = [(); 2].map(|()| self.column_of(outer));
         let [x, y] = [(); 2].map(|()| self.column_of(alias));
         let x = self.computed(scope, x);
@@ -55,7 +79,7 @@ impl Generator<'_> {
                 if rows.len() > 1 { Some(AMBIGUOUS) } else { rows.first()?[2] }
             }),
             1 | 2 => {
-                let order = Order::total(self.scene);
+                let order = self.order();
                 let query = input.within(&format!("SELECT s{alias}.c FROM @ ORDER BY {}", order.sql(alias)));
                 let sql = query.within(self.scene.choose(&["(@ LIMIT 1)", "(@ LIMIT 1)", "(ARRAY(@))[1]"])).sql;
                 Expression::new(sql, move |bindings| {
@@ -75,9 +99,17 @@ impl Generator<'_> {
     /// A filter that the optimizer may turn into a semijoin or an antijoin.
     pub fn semijoin(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.source(scope);
-        let test = self.quantified_subquery(&within(scope, alias), alias);
-        let test = self.maybe_tested(test);
-        input.filtered(alias, vec![test]).within("SELECT * FROM @")
+        let order = self.latest_order.clone();
+        let mut conjuncts = Vec::new();
+        if self.scene.one_in(3) {
+            conjuncts.push(self.column_test(scope, alias));
+        }
+        for _ in 0..self.scene.choose(&[1, 1, 1, 1, 2]) {
+            let test = self.quantified_subquery(&within(scope, alias), alias);
+            conjuncts.push(self.maybe_tested(test));
+            self.latest_order.clone_from(&order);
+        }
+        input.filtered(alias, conjuncts).within("SELECT * FROM @")
     }
 
     pub fn select_subquery(&mut self, scope: &[Alias]) -> Relation {

@@ -3,13 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::Focus;
 use super::domain::Domain;
+use super::order::Order;
 use super::tables::Table;
 use crate::systems::sessions::dialogues::rows::{Row, Value, sorted};
 use crate::systems::sessions::scene::Scene;
 
 /// The number of an item of FROM. It is unique in its query.
 pub type Alias = usize;
+
+pub const COLUMNS: [&str; 3] = ["a", "b", "c"];
 
 /// The three parameters count as the outermost row.
 pub const PARAMETERS: Alias = 0;
@@ -205,20 +209,33 @@ pub struct Generator<'s> {
     pub computing_odds: usize,
     /// A column that is read more often than the others, so that conditions and keys meet on it.
     pub favourite_place: usize,
+    /// Likewise for constants, so that bounds meet.
+    pub favourite_value: Value,
+    /// A total order. The relation that was drawn last may have its beginning, from a key or a sort.
+    pub latest_order: Order,
+    pub focus: Focus,
     last_alias: Alias,
 }
 
 impl<'s> Generator<'s> {
     pub fn new(
         scene: &'s mut Scene,
+        focus: Focus,
         domain: &'static Domain,
         session_number: &'static str,
         tables: &'s [Table],
     ) -> Self {
+        let is_plain = focus == Focus::Rewrites && !scene.one_in(3);
         Self {
-            operators_left: scene.choose(&[0, 0, 0, 1, 1, 1, 2, 2, 4]),
-            traps_left: scene.choose(&[0, 0, 0, 0, 1, 2]),
-            computing_odds: scene.choose(&[2, 6, 30]),
+            operators_left: scene.choose(match focus {
+                Focus::Trees => &[0, 0, 0, 1, 1, 1, 2, 2, 4][..],
+                Focus::Rewrites => &[0, 0, 0, 0, 1, 1, 2],
+            }),
+            traps_left: if is_plain { 0 } else { scene.choose(&[0, 0, 0, 1, 2]) },
+            computing_odds: if is_plain { 30 } else { scene.choose(&[2, 6, 30]) },
+            favourite_value: Some(scene.below(3) as i64),
+            latest_order: Order::ascending(&[0, 1, 2]),
+            focus,
             favourite_place: scene.below(3),
             scene,
             domain,
@@ -236,8 +253,7 @@ impl<'s> Generator<'s> {
 }
 
 pub fn column(alias: Alias, place: usize) -> Expression {
-    let sql =
-        if alias == PARAMETERS { format!("${}", place + 1) } else { format!("s{alias}.{}", ["a", "b", "c"][place]) };
+    let sql = if alias == PARAMETERS { format!("${}", place + 1) } else { format!("s{alias}.{}", COLUMNS[place]) };
     Expression::new(sql, move |bindings| bindings.rows[alias][place])
 }
 
