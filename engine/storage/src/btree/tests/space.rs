@@ -89,3 +89,28 @@ fn a_store_that_was_closed_has_a_short_log() {
         assert_eq!(contents(&open(&disk, SMALL).unwrap()).unwrap(), model);
     }
 }
+
+/// An encrypted file writes when it is cut, and has lost its last blocks by then.
+#[test]
+fn a_cut_that_finds_no_space_does_not_pass_for_a_full_disk() {
+    let disk = FaultyDisk::default();
+    let store = open(&disk, TINY).unwrap();
+    disk.fail(Some(("set length of", ErrorKind::NoSpace)));
+    assert!(!is_full(&store.file.cut(store.file.len()).unwrap_err()));
+    assert!(!is_full(&store.pages.write().log.release().unwrap_err()));
+}
+
+#[test]
+fn a_checkpoint_that_cannot_be_undone_does_not_pass_for_a_full_disk() {
+    let disk = FaultyDisk::default();
+    let store = open(&disk, TINY).unwrap();
+    let mut pages = store.pages.write();
+    // Like the checkpoint of a large store, this changes more pages than fit into memory. So the undo has to write.
+    for number in 10..40 {
+        pages.create(number).unwrap().bytes_mut()[TINY.page_size - 1] ^= 1;
+    }
+    store.file.sync().unwrap();
+    disk.fail(Some(("write", ErrorKind::NoSpace)));
+    let error = pages.note_versions().unwrap_err();
+    assert!(!is_full(&error) && error.to_string().contains(&ErrorKind::NoSpace.to_string()), "{error}");
+}
