@@ -38,7 +38,9 @@ impl Trial {
             return self.copy_spilled(txn, &footprint.writes);
         }
         let writes = txn.into_commit().writes;
-        self.apply(&footprint.writes, |store, position| store.commit(position, writes.clone(), []))
+        self.apply(&footprint.writes, |store, position| {
+            store.commit_at(footprint.writes.time(position), position, writes.clone(), [])
+        })
     }
 
     /// Others go on between its steps. If it stops early, it leaves what a crash would.
@@ -53,7 +55,7 @@ impl Trial {
                 return self.restart();
             }
             if !has_more {
-                if self.change(|store| store.finish_large(&commit, None))?.is_some() {
+                if self.change(|store| store.finish_large(&commit, writes.time(store.applied() + 1)))?.is_some() {
                     self.history.commit(writes);
                 }
                 break;
@@ -87,7 +89,9 @@ impl Trial {
                 && matches!(self.store.read().stage(id), Some(Stage::Open(_)));
             self.history.check_verdict(&footprint, self.store.read().watermark(), is_valid)?;
             if is_valid {
-                return self.apply(&footprint.writes, |store, position| store.commit_stage(id, None, position, []));
+                return self.apply(&footprint.writes, |store, position| {
+                    store.commit_stage(id, footprint.writes.time(position), position, [])
+                });
             }
         }
         self.apply(&Writes::default(), |store, position| store.abandon_stage(id, position, []))

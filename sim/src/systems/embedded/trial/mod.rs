@@ -6,6 +6,7 @@
 
 mod commits;
 mod model;
+mod replicas;
 mod running;
 mod statement;
 mod storage;
@@ -14,7 +15,7 @@ use std::rc::Rc;
 
 use anyhow::{Context as _, Result, ensure};
 use engine::knob;
-use engine::mvcc::{self, Export, Isolation, Part, Read, Snapshot, Transaction as _, Txn, Version, View};
+use engine::mvcc::{self, Count, Export, Isolation, Part, Read, Snapshot, Transaction as _, Txn, Version, View};
 use engine::storage::Storage as _;
 use engine_base::latch::{Latch, schedule};
 use scenarios::knobs::Knobs;
@@ -23,6 +24,7 @@ use sim_core::threads;
 
 use self::commits::Staged;
 use self::model::{History, RETIREMENT, SCHEMA, TABLES, Writes, check_read, compare, draw_ranks, prefix, range};
+use self::replicas::PendingChecksum;
 use self::running::{Access, Running};
 use self::storage::Refusing;
 use crate::hardware::draw::{Dice, below};
@@ -31,6 +33,7 @@ use crate::systems::store::swarm::{Swarm, choose};
 type Store = mvcc::Store<Refusing>;
 
 const STEPS: usize = 250;
+const STEPS_AFTER_RETIREMENT: usize = 20;
 
 /// The applied position, the watermark, and how far garbage is collected.
 const POSITION_KEYS: usize = 3;
@@ -60,6 +63,7 @@ enum Step {
     Restart,
     /// Continues a copy of the store, as for a snapshot of Raft.
     Copy,
+    Checksum,
 }
 
 impl Step {
@@ -71,7 +75,7 @@ impl Step {
 const FIXED: [(Step, usize); 3] =
     [(Step::Access(Access::Write), 14), (Step::Access(Access::Spill), 5), (Step::Commit, 5)];
 const FIXED_ON_NODE: [(Step, usize); 3] = [(Step::ContinueStage, 24), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
-const VARIED: [(Step, usize); 16] = [
+const VARIED: [(Step, usize); 17] = [
     (Step::Statement, 3),
     (Step::Access(Access::Spill), 6),
     (Step::Access(Access::Read), 6),
@@ -88,7 +92,11 @@ const VARIED: [(Step, usize); 16] = [
     (Step::FillDisk, 4),
     (Step::Restart, 1),
     (Step::Copy, 2),
+    (Step::Checksum, 4),
 ];
+/// Nobody may use a retired table, so a trial then ends with some of these.
+const AFTER_RETIREMENT: [Step; 7] =
+    [Step::Abort, Step::MoveWatermark, Step::Collect, Step::FillDisk, Step::Restart, Step::Copy, Step::Checksum];
 
 struct Trial {
     dice: Dice,
@@ -103,6 +111,7 @@ struct Trial {
     staged: Vec<Staged>,
     applied_parts: Vec<Part>,
     copy: Option<(Export, Store)>,
+    checksum: Option<PendingChecksum>,
     /// What a cache of plans or results remembers of an earlier read.
     cached: Option<(Version, Snapshot)>,
 }
@@ -153,6 +162,7 @@ impl Trial {
             staged: Vec::new(),
             applied_parts: Vec::new(),
             copy: None,
+            checksum: None,
             cached: None,
         })
     }
@@ -162,6 +172,10 @@ impl Trial {
             let step = self.steps.choose(&mut self.dice);
             self.step(step).with_context(|| format!("step {number} of the host {:?} is {step:?}", self.host))?;
             if self.history.has_retired() {
+                for _ in 0..STEPS_AFTER_RETIREMENT {
+                    let step = choose(&mut self.dice, &AFTER_RETIREMENT);
+                    self.step(step).with_context(|| format!("{step:?} after step {number} has retired a table"))?;
+                }
                 break;
             }
         }
@@ -207,6 +221,7 @@ impl Trial {
             Step::FillDisk => store.write().storage_mut().refuse(scaled(dice, 15), 1 + scaled(dice, 3)),
             Step::Restart => self.restart()?,
             Step::Copy => self.continue_copy()?,
+            Step::Checksum => return self.continue_checksum(),
         }
         self.check_store()
     }
@@ -225,28 +240,6 @@ impl Trial {
         }
     }
 
-    fn continue_copy(&mut self) -> Result<()> {
-        let (mut export, mut copy) = match self.copy.take() {
-            Some(begun) => begun,
-            None if self.host == Host::Node => (self.store.read().export()?, Store::new(Refusing::default())?),
-            None => return Ok(()),
-        };
-        let (part, is_last) =
-            self.store.read().export_part(&mut export, choose(&mut self.dice, &[30, 300, usize::MAX]))?;
-        copy.import_part(part)?;
-        if !is_last {
-            self.copy = Some((export, copy));
-        } else if copy.applied() == self.store.read().applied() {
-            compare("the digest of a copy", &copy.digest()?, &self.store.read().digest()?)?;
-            self.replace_store(copy);
-        } else {
-            let mut txn = Txn::new(copy.applied(), Isolation::Snapshot, true);
-            let state = self.history.at(copy.applied());
-            check_read(&mut self.dice, &View::new(&copy, &mut txn), 0..RETIREMENT, Read::Data, state)?;
-        }
-        Ok(())
-    }
-
     /// Compares what the store says about one readable position.
     fn check_store(&mut self) -> Result<()> {
         let Self { dice, store, history, cached, .. } = self;
@@ -256,7 +249,10 @@ impl Trial {
         let state = history.at(at);
         let mut txn = Txn::new(at, Isolation::Snapshot, true);
         let view = View::new(store, &mut txn);
-        check_read(dice, &view, 0..RETIREMENT, Read::Data, state).with_context(|| format!("position {at}"))?;
+        check_read(dice, &view, history.readable(at), Read::Data, state).with_context(|| format!("position {at}"))?;
+        if below(dice, 4) == 0 {
+            history.check_times(dice, store)?;
+        }
         let ranks = draw_ranks(dice);
         let has_changed = store.changed_since(&range(dice, &ranks), at)?.is_some();
         compare("a range has changed", &has_changed, &history.last_writes[ranks].iter().any(|&last| last > at))?;
@@ -280,14 +276,20 @@ impl Trial {
         store.end_dropped_spills();
         while store.discard_step(None)? {}
         let last = history.next_position();
-        store.collect(last, last)?;
         let mut state = *history.at(last - 1);
         if history.has_retired() {
             state[TABLES[1].clone()].fill(None);
         }
+        for (table, ranks) in TABLES.into_iter().enumerate() {
+            let mut count = Count::new(&prefix(table), store)?;
+            while count.step(store)? {}
+            count.forget(last);
+            compare("the live versions of a count", &count.versions, &(state[ranks].iter().flatten().count() as u64))?;
+        }
+        store.collect(last, last)?;
         let mut txn = Txn::new(last, Isolation::Snapshot, true);
         check_read(&mut dice, &View::new(store, &mut txn), 0..RETIREMENT, Read::Data, &state)?;
-        let live = POSITION_KEYS + state.iter().flatten().count();
+        let live = POSITION_KEYS + usize::from(store.time() > 0) + state.iter().flatten().count();
         compare("the keys that are left in the end", &store.storage().status().keys, &(live as u64))
     }
 }

@@ -4,9 +4,10 @@ use std::fmt::Debug;
 use std::ops::{Bound, ControlFlow, Range};
 
 use anyhow::{Result, ensure};
-use engine::mvcc::{Lent, ROWS, Read, Transaction, Version, space};
+use engine::mvcc::{Error, Lent, ROWS, Read, Time, Transaction, Version, space};
 use engine::storage::{KeyRange, Packed, Pair};
 
+use super::Store;
 use crate::hardware::draw::{Dice, below};
 
 /// Keys are known by their rank.
@@ -121,6 +122,11 @@ pub struct Writes {
 }
 
 impl Writes {
+    /// The time of their commit. Some commits have none, and the clock can stand still or go back.
+    pub fn time(&self, position: Version) -> Option<Time> {
+        self.state.iter().flatten().next().map(|number| position / 2 + Time::from(number % 5))
+    }
+
     pub fn over(&self, committed: &State) -> State {
         std::array::from_fn(|rank| if self.is_own[rank] { self.state[rank] } else { committed[rank] })
     }
@@ -146,21 +152,37 @@ impl Footprint {
 
 pub struct History {
     states: Vec<State>,
+    times: Vec<Time>,
     pub last_writes: [Version; KEYS],
 }
 
 impl History {
     pub fn new() -> Self {
-        Self { states: vec![State::default()], last_writes: [0; KEYS] }
+        Self { states: vec![State::default()], times: vec![0], last_writes: [0; KEYS] }
     }
 
     pub fn next_position(&self) -> Version {
         self.states.len() as Version
     }
 
-    /// Nobody may use a retired table, so a trial ends then.
     pub fn has_retired(&self) -> bool {
         self.last_writes[RETIREMENT] > 0
+    }
+
+    /// The keys that are not retired at a position.
+    pub fn readable(&self, position: Version) -> Range<usize> {
+        if (1..=position).contains(&self.last_writes[RETIREMENT]) { 0..TABLES[1].start } else { 0..RETIREMENT }
+    }
+
+    /// Compares the present time, and the position of an earlier one.
+    pub fn check_times(&self, dice: &mut Dice, store: &Store) -> Result<()> {
+        let watermark = store.watermark();
+        let [oldest, now] = [watermark, store.applied()].map(|position| self.times[position as usize]);
+        compare("the time", &store.time(), &now)?;
+        let Some(time) = (oldest + below(dice, now - oldest + 1)).checked_sub(1) else { return Ok(()) };
+        let position = self.times.partition_point(|&other| other <= time) as Version - 1;
+        let expected = if position < watermark { Err(Error::TimeTooOld { watermark }) } else { Ok(position) };
+        compare("the position of a time", &store.position_at(time), &expected)
     }
 
     pub fn at(&self, position: Version) -> &State {
@@ -169,6 +191,7 @@ impl History {
 
     pub fn commit(&mut self, writes: &Writes) {
         let position = self.next_position();
+        self.times.push(self.times[position as usize - 1].max(writes.time(position).unwrap_or(0)));
         self.states.push(writes.over(self.at(position - 1)));
         for rank in (0..KEYS).filter(|&rank| writes.is_own[rank]) {
             self.last_writes[rank] = position;

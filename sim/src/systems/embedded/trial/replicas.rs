@@ -1,0 +1,72 @@
+//! What replicas do in steps while the store changes: they copy it, and compute checksums to compare.
+
+use anyhow::{Context as _, Result};
+use engine::mvcc::{Checksum, ChecksumScan, Isolation, Read, Txn, Version, View};
+use sim_core::machine::scaled;
+
+use super::model::{check_read, compare, draw_ranks, key};
+use super::{Host, Store, Trial};
+use crate::hardware::draw::below;
+use crate::systems::store::swarm::choose;
+
+pub struct PendingChecksum {
+    position: Version,
+    scan: ChecksumScan,
+    /// Computed in one step when the scan began.
+    expected: Checksum,
+}
+
+impl Trial {
+    pub fn continue_copy(&mut self) -> Result<()> {
+        let (mut export, mut copy) = match self.copy.take() {
+            Some(begun) => begun,
+            None if self.host == Host::Node => {
+                let cleared = self.cleared_store()?;
+                (self.store.read().export()?, cleared)
+            }
+            None => return Ok(()),
+        };
+        let bytes = choose(&mut self.dice, &[30, 300, usize::MAX]);
+        let (part, is_last) = self.store.read().export_part(&mut export, bytes)?;
+        copy.import_part(part)?;
+        let at = copy.applied();
+        if !is_last {
+            self.copy = Some((export, copy));
+        } else if at == self.store.read().applied() {
+            compare("the digest of a copy", &copy.digest()?, &self.store.read().digest()?)?;
+            self.replace_store(copy);
+        } else {
+            let mut txn = Txn::new(at, Isolation::Snapshot, true);
+            let view = View::new(&copy, &mut txn);
+            check_read(&mut self.dice, &view, self.history.readable(at), Read::Data, self.history.at(at))?;
+            self.history.check_times(&mut self.dice, &copy)?;
+        }
+        Ok(())
+    }
+
+    /// A receiver has had data of its own.
+    fn cleared_store(&mut self) -> Result<Store> {
+        let mut store = Store::new(self.store.read().storage().clone())?;
+        store.storage_mut().refuse(0, 0);
+        while !store.clear_part(1 + scaled(&mut self.dice, 255) as usize)? {}
+        Ok(store)
+    }
+
+    pub fn continue_checksum(&mut self) -> Result<()> {
+        let (dice, store) = (&mut self.dice, self.store.read());
+        if let Some(mut pending) = self.checksum.take().filter(|pending| pending.position >= store.watermark()) {
+            match store.continue_checksum(&mut pending.scan, 1 + below(dice, 2_000) as usize)? {
+                Some(found) => compare("a checksum in steps", &found, &pending.expected)?,
+                None => self.checksum = Some(pending),
+            }
+            return Ok(());
+        }
+        let position = store.applied();
+        let after = draw_ranks(dice).start.checked_sub(4).map(key);
+        let size = choose(dice, &[40, u64::MAX]);
+        let scan = || ChecksumScan::new(position, after.clone(), size);
+        let expected = store.continue_checksum(&mut scan(), usize::MAX)?.context("a checksum does not end")?;
+        self.checksum = Some(PendingChecksum { position, scan: scan(), expected });
+        Ok(())
+    }
+}
