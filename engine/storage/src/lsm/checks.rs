@@ -32,6 +32,17 @@ pub(super) struct Shadow {
     counted: (u64, u64),
     /// The log that the manifest has named before the present one.
     retired: Option<String>,
+    /// The state of the store when its contents were last compared.
+    compared: Option<Stamp>,
+}
+
+/// Changes with each batch, and with each step that moves pairs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Stamp {
+    written: u64,
+    logged: usize,
+    live: (u64, u64),
+    is_frozen: bool,
 }
 
 /// The files of a manifest: the log, and then the tables from the newest to the oldest.
@@ -180,10 +191,23 @@ impl<D: Disk> Lsm<D> {
                 items as usize + self.logged / 32
             )
         {
-            self.check_contents();
+            if self.renew_stamp() {
+                self.check_contents();
+            }
             self.check_leftovers()?;
         }
         Ok(())
+    }
+
+    /// Returns whether the store has changed since the last call. A node asks for a step in each turn, and most find no work.
+    fn renew_stamp(&mut self) -> bool {
+        let stamp = Stamp {
+            written: self.directory.written,
+            logged: self.logged,
+            live: counts(self.tree.live),
+            is_frozen: self.tree.frozen.is_some(),
+        };
+        self.directory.shadow.as_mut().is_some_and(|shadow| shadow.compared.replace(stamp) != Some(stamp))
     }
 
     fn check_manifest(&self, shadow: &Shadow) {
