@@ -65,18 +65,16 @@ impl Plan {
         let count = (record.range(2, 12) as u32).max(size.operations as u32 / 100);
         let count = count.min(100_000);
         let balance = record.range(20, 400) as i64;
-        // Weights are at least 1, so that no kind of operation is missing.
-        let weights = [(); 4].map(|()| record.scale(1, 16));
+        let weights = [(); 4].map(|()| record.scale(1, 16).max(size.least_weight));
         let hot = record.choose(&[0, 0, 50, 90]);
         let burst = record.choose(&[0, 50, 80, 95]);
         let few = record.range(2, 6) as u32;
         let variant = record.below(6) as usize;
         let workload = given.unwrap_or_else(|| kind.unwrap_or(drawn).draw(&DrawnData { count, few, balance, variant }));
         let hot_spot = record.below(1 << 32);
-        // With this mean, the pauses of a client fill the time until the horizon.
         let pauses = (size.share(1) as u64 * (100 - burst)).div_ceil(100).max(1);
         let definition = workload.definition();
-        Self { workload, definition, weights, hot, hot_spot, burst, pause_us: size.horizon_us / pauses }
+        Self { workload, definition, weights, hot, hot_spot, burst, pause_us: size.pauses_us / pauses }
     }
 
     pub(super) fn program(&self, id: u32, steps: usize, region: &mut Region<'_>) -> ClientProgram {

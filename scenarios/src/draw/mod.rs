@@ -15,6 +15,7 @@ mod growth;
 mod layouts;
 mod overlap;
 mod region;
+mod size;
 mod spill;
 mod upkeep;
 
@@ -35,12 +36,14 @@ pub use region::regions;
 
 pub(crate) use region::{Record, Region};
 use serde::{Deserialize, Serialize};
+pub(crate) use size::Size;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// The most operations that a seed draws. Only [`Overrides::ops`] makes a run longer.
-const MAX_DRAWN_OPERATIONS: u64 = 240;
+/// One seed in so many has the workload `generated`. It costs five times as much as the others, and the systems `sessions` and
+/// `servers` run the same SQL.
+const GENERATED_ONE_IN: u64 = 36;
 
 /// What the caller fixes instead of the seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -141,7 +144,7 @@ impl Scenario {
         // A record is read from first to last, so a new draw must come after all others. Otherwise it would change the
         // scenarios of all seeds.
         let mut options: Record<192> = region("options").record();
-        let size = Size::draw(&mut options, overrides);
+        let size = Size::draw(&mut options, region("scale"), overrides);
         let network = environment::network(&mut region("network").record(), faults_mode);
         let mut of_disks = region("disk").record();
         let disk = environment::disk(&mut of_disks, faults_mode);
@@ -166,7 +169,7 @@ impl Scenario {
         let mut knobs = if changed { knobs::draw(of_knobs) } else { Knobs::new() };
         environment::slow_readers(&mut options, &mut engine, &mut knobs);
 
-        let has_generated_sql = region("generated sql").record::<2>().below(12) == 0;
+        let has_generated_sql = region("generated sql").record::<2>().below(GENERATED_ONE_IN) == 0;
         let kind = overrides.scenario.or(has_generated_sql.then_some(WorkloadKind::Generated));
         let plan = clients::Plan::draw(
             &mut region("workload").record(),
@@ -269,52 +272,6 @@ impl Scenario {
             }
         }
         core
-    }
-}
-
-/// Sizes that several components depend on.
-pub(crate) struct Size {
-    pub(crate) nodes: u8,
-    pub(crate) clients: u32,
-    operations: usize,
-    /// The time that a round of faults takes, and that the pauses of a client fill.
-    pub(crate) horizon_us: u64,
-    /// Whether leaders change all the time and replicate only a few entries in each message. See `short_reigns.rs`.
-    pub(crate) unsettled: bool,
-}
-
-impl Size {
-    fn draw(record: &mut Record<192>, overrides: &Overrides) -> Self {
-        let nodes = [5, 3, 4, 7, 9, 2, 1][record.weighted(&[70, 18, 4, 3, 1, 2, 2])];
-        let clients = record.range(3, 10) as u32;
-        let operations = record.range(160, MAX_DRAWN_OPERATIONS) as usize;
-        let horizon_us = record.range(4_000_000, 20_000_000);
-        // Overrides replace values that are drawn all the same, so they change nothing else.
-        let needs = overrides.file.as_ref().map(|file| file.needs()).unwrap_or_default();
-        let (shortest_us, longest_us) = Overrides::DURATIONS_US.into_inner();
-        let horizon_us =
-            overrides.duration_us.unwrap_or(horizon_us.max(needs.duration_us)).clamp(shortest_us, longest_us);
-        let nodes = overrides.nodes.unwrap_or(nodes).max(needs.nodes).max(1);
-        let operations = overrides.ops.unwrap_or(operations);
-        let clients = overrides.clients.unwrap_or(clients.min(operations as u32)).max(needs.clients).max(1);
-        let unsettled = record.percent(16);
-        Self { nodes, clients, operations, horizon_us, unsettled }
-    }
-
-    /// How long the clients may run: their pauses, and the time in which they wait for answers.
-    pub(crate) fn safety_us(&self) -> u64 {
-        self.horizon_us + 10_000_000 + self.share(1) as u64 * 100_000
-    }
-
-    /// Whether the clients have so much to do that they may run far beyond the horizon.
-    pub(crate) fn is_long(&self) -> bool {
-        self.operations as u64 > MAX_DRAWN_OPERATIONS
-    }
-
-    /// Returns the number of operations of the client with this id.
-    fn share(&self, client: u32) -> usize {
-        let (each, left) = (self.operations / self.clients as usize, self.operations % self.clients as usize);
-        each + usize::from(client as usize <= left)
     }
 }
 

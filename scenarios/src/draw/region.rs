@@ -18,7 +18,7 @@ pub(super) const REGIONS: [(&str, usize); 6] =
     [("options", 192), ("network", 128), ("disk", 160), ("clocks", 144), ("workload", 64), ("faults", 2_400)];
 
 /// The regions after those of the clients. A new one goes to the end, so that the inputs of a corpus keep their meaning.
-const LATER_REGIONS: [(&str, usize); 10] = [
+const LATER_REGIONS: [(&str, usize); 11] = [
     (CONTINUATION, 8),
     ("generated sql", 2),
     ("overlap", 448),
@@ -29,6 +29,7 @@ const LATER_REGIONS: [(&str, usize); 10] = [
     ("encryption", 64),
     ("layouts", 68),
     ("protocol", 64),
+    ("scale", 2),
 ];
 
 /// Holds the seed of the streams that continue the regions, for a run with more operations or faults than fit into them.

@@ -67,7 +67,7 @@ fn the_bytes_decide_everything_but_the_choices_during_the_run() {
 #[test]
 fn the_first_seeds_have_all_features() {
     let scenarios: Vec<Scenario> = (0..30).map(draw).collect();
-    // One seed in twelve draws it, which is too few for a share among 30.
+    // One seed in 36 draws it, which is too few for a share among 30.
     assert!(scenarios.iter().any(|s| s.workload.kind() == WorkloadKind::Generated));
     frequencies(
         &scenarios,
@@ -243,10 +243,11 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
     assert_eq!(drawn, declared);
     assert!(operations.values().all(|&count| count >= 100), "{operations:?}");
     assert_eq!(nodes.keys().copied().collect::<Vec<_>>(), [1, 2, 3, 4, 5, 7, 9]);
-    assert!(nodes[&5] > 336 && nodes[&3] > 56, "{nodes:?}");
+    assert!(nodes[&5] > 280 && nodes[&3] > 200, "{nodes:?}");
     frequencies(
         &scenarios,
         [
+            ("dense runs", |s| s.operations() < 160),
             ("loss", |s| s.network.loss_ppm > 0),
             ("duplication", |s| s.network.duplicate_ppm > 0),
             ("reordering", |s| s.network.reorder_ppm > 0),
@@ -298,6 +299,11 @@ fn everything_is_drawn_in_a_few_hundred_seeds() {
             ("a majority down at once", |s| most_down(s) * 2 > usize::from(s.nodes) && s.nodes > 2),
         ],
     );
+}
+
+#[test]
+fn each_client_has_enough_operations_to_save_some() {
+    assert!((0..50).flat_map(|seed| draw(seed).clients).all(|client| client.steps.len() >= 16));
 }
 
 #[test]
