@@ -17,7 +17,7 @@ const PHASE_OPERATIONS: u8 = 25;
 const RECENT_STEPS: u8 = 16;
 
 /// A step of `large` costs as much as dozens of others. Without a bound in each window, a run can take ten times the usual time.
-const MAX_LARGE_STEPS: usize = 10;
+const MAX_LARGE_STEPS: usize = 7;
 const WINDOW_STEPS: usize = 150;
 
 pub fn operations(ingredients: &BTreeSet<Kind>, count: u32, random: &mut impl Draw) -> Vec<Operation> {

@@ -115,7 +115,7 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Vec<Step> {
     let mut kinds = Fault::allowed(overrides);
     kinds.retain(|_| overrides.named_faults.is_some() || chance(random, 600_000));
     let aimed: Vec<Fault> = kinds.iter().flat_map(|&fault| std::iter::repeat_n(fault, fault.aimed_weight())).collect();
-    let count = if kinds.is_empty() { 0 } else { 2 + below(random, 12) };
+    let count = if kinds.is_empty() { 0 } else { 3 + below(random, 12) };
     let mut steps: Vec<Step> = Vec::new();
     for _ in 0..count {
         let step = match (below(random, 4), steps.last_mut()) {
@@ -179,6 +179,12 @@ impl Fault {
         }
     }
 
+    /// Such a fault is mostly short, or few operations would succeed. The others last, so that many operations meet them.
+    fn can_stop_commits(self) -> bool {
+        // Damage is held back unless a quorum goes on.
+        !matches!(self, Self::ClockJump | Self::HoldJobs | Self::Damage | Self::Wipe)
+    }
+
     /// Its share of the faults that wait for an event on one machine. Crashes depend most on their moment.
     fn aimed_weight(self) -> usize {
         match self {
@@ -192,12 +198,18 @@ impl Fault {
 
 impl Step {
     fn draw(kinds: &[Fault], trigger: Trigger, random: &mut impl Draw) -> Self {
-        Self {
-            after_ms: below(random, 900) as u16,
-            fault: kinds[below(random, kinds.len() as u64) as usize],
-            target: below(random, 8).saturating_sub(2) as u8,
+        let fault = kinds[below(random, kinds.len() as u64) as usize];
+        let for_ms = match below(random, 7) {
             // Some last longer than each timeout of the server.
-            for_ms: if below(random, 5) == 0 { below(random, 7_000) } else { scaled(random, 2_000) } as u16,
+            0 => below(random, 7_000),
+            1..6 if fault.can_stop_commits() => scaled(random, 2_000),
+            _ => 300 + below(random, 1_700),
+        };
+        Self {
+            after_ms: below(random, 500) as u16,
+            fault,
+            target: below(random, 8).saturating_sub(2) as u8,
+            for_ms: for_ms as u16,
             trigger,
         }
     }

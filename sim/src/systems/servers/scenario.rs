@@ -58,11 +58,11 @@ pub struct Scenario {
 impl Scenario {
     pub(super) fn draw(source: &Source, overrides: &Overrides) -> Self {
         let random = &mut source.stream("servers", 0);
-        let operations = overrides.ops.map_or(50 + below(random, 110) as u32, |ops| ops.min(1_000_000) as u32);
+        let operations = overrides.ops.map_or(30 + below(random, 50) as u32, |ops| ops.min(1_000_000) as u32);
         Self {
             seed: source.seed(),
             nodes: [1, 1, 1, 2, 3, 3, 3, 4][below(random, 8) as usize],
-            clients: 2 + below(random, 5) as u8,
+            clients: 3 + below(random, 5) as u8,
             operations,
             lists: 1 + below(random, 6) as u8,
             latency_us: 100 + scaled(random, 8_000) as u32,
