@@ -30,7 +30,7 @@ mod workloads;
 
 pub use ballast::Ballast;
 pub use client::{Answer, BEGINNING_MS, Client, Executed, Failure, Rows};
-pub use draw::{Overrides, expand, regions};
+pub use draw::{MAINTENANCE, Overrides, expand, regions};
 pub use engine::storage::AnyStorage;
 pub use fate::{DiskFate, End, Fate, MessageFate, MessageKind};
 pub use faults::{

@@ -33,6 +33,7 @@ pub(crate) use clients::{Choices, DrawnData};
 pub(crate) use environment::class;
 use rand_core::Rng as _;
 pub use region::regions;
+pub use upkeep::MAINTENANCE;
 
 pub(crate) use region::{Record, Region};
 use serde::{Deserialize, Serialize};

@@ -10,6 +10,9 @@ use crate::workloads::WorkloadKind;
 /// The share of the seeds that collect garbage.
 const PERCENT: u64 = 40;
 
+/// What seeds let visitors send. It changes no data, so it explains no wrong answer, even if it never ends.
+pub const MAINTENANCE: &[&str] = &["VACUUM", "VACUUM FULL", "CHECKPOINT"];
+
 pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) {
     let mut record: Record<96> = region.record();
     if !record.percent(PERCENT) || scenario.engine.retention.is_none() {
@@ -35,7 +38,7 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) 
     }
     for _ in 0..record.below(5) {
         let (node, sql) =
-            (record.range(1, size.nodes.into()) as u8, record.choose(&["VACUUM", "VACUUM FULL", "CHECKPOINT"]));
+            (record.range(1, size.nodes.into()) as u8, record.choose(MAINTENANCE));
         let when = When::Time { us: record.range(0, size.horizon_us) };
         scenario.faults.push(Fault { when, kind: FaultKind::Statement { node, sql: sql.into() } });
     }

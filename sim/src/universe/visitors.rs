@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use scenarios::{Client as _, Failure};
+use scenarios::{Client as _, Failure, MAINTENANCE};
 
 use super::system::System;
 use super::{Universe, tasks};
@@ -11,9 +11,6 @@ use crate::run::verdict::{Finding, Verdict};
 
 /// Above the clients of any scenario, and far below those of the simulator.
 const FIRST_ID: u32 = 2_000;
-
-/// What seeds let visitors send. It changes no data, so it explains no wrong answer, even if it never ends.
-const MAINTENANCE: [&str; 3] = ["VACUUM", "VACUUM FULL", "CHECKPOINT"];
 
 #[derive(Default)]
 pub(super) struct Visitors {
