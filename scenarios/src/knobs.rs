@@ -16,7 +16,7 @@ pub type Knobs = BTreeMap<String, usize>;
 
 /// Switches the [step checks](engine::check) off. They find far more than they cost, so only one of eight draws skips them. Those
 /// runs show what the checks hide by filling caches.
-const SKIP_CHECKS: &str = "check.skip";
+pub const SKIP_CHECKS: &str = "check.skip";
 
 /// Draws values down to the smallest. Each knob has a random stream of its own, so a new one changes no other.
 pub fn draw(seed: u64) -> Knobs {
@@ -48,7 +48,7 @@ pub fn draw_from<R: Rng>(stream_of: impl Fn(&str) -> R) -> Knobs {
 /// Checks that the engine has each knob, and that its value is legal.
 pub fn validate(knobs: &Knobs) -> Result<(), Error> {
     for (name, &value) in knobs {
-        match knob::all().into_iter().find(|knob| knob.name == name) {
+        match named(name) {
             None => return Err(error(&format!("knobs.{name}"), "the engine of this version has no such knob")),
             Some(knob) if value < knob.least => {
                 return Err(error(&format!("knobs.{name}"), format!("{value} is less than {}", knob.least)));
@@ -67,6 +67,27 @@ pub fn apply(knobs: &Knobs) {
     for knob in knob::KNOBS {
         knob.set(knobs.get(knob.name).copied().unwrap_or(knob.default));
     }
+}
+
+/// Changes some knobs of this thread while `work` runs.
+///
+/// # Panics
+/// If the engine lacks one of them.
+pub fn with<T>(values: &[(&str, usize)], work: impl FnOnce() -> T) -> T {
+    let mut before = Vec::new();
+    for &(name, value) in values {
+        let knob = named(name).expect("the engine has the knob");
+        before.push((knob, knob.value.replace(value)));
+    }
+    let result = work();
+    for (knob, value) in before.into_iter().rev() {
+        knob.set(value);
+    }
+    result
+}
+
+fn named(name: &str) -> Option<&'static knob::Knob> {
+    knob::KNOBS.iter().find(|knob| knob.name == name)
 }
 
 #[cfg(test)]

@@ -77,7 +77,8 @@ impl Size {
         let operations = overrides.ops.unwrap_or(operations);
         let clients = overrides.clients.unwrap_or(clients.min(operations as u32)).max(needs.clients).max(1);
         let unsettled = record.percent(16);
-        let pauses_us = if overrides.duration_us.is_some() { horizon_us } else { horizon_us * scale.pause_percent / 100 };
+        let pauses_us =
+            if overrides.duration_us.is_some() { horizon_us } else { horizon_us * scale.pause_percent / 100 };
         Self { nodes, clients, operations, horizon_us, pauses_us, least_weight: scale.least_weight, unsettled }
     }
 

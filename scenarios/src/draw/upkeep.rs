@@ -37,8 +37,7 @@ pub(super) fn add(scenario: &mut Scenario, size: &Size, mut region: Region<'_>) 
         return;
     }
     for _ in 0..record.below(5) {
-        let (node, sql) =
-            (record.range(1, size.nodes.into()) as u8, record.choose(MAINTENANCE));
+        let (node, sql) = (record.range(1, size.nodes.into()) as u8, record.choose(MAINTENANCE));
         let when = When::Time { us: record.range(0, size.horizon_us) };
         scenario.faults.push(Fault { when, kind: FaultKind::Statement { node, sql: sql.into() } });
     }

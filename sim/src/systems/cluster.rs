@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use scenarios::knobs::SKIP_CHECKS;
 use scenarios::{FaultsMode, Overrides, Recorder, Scenario};
 use sim_core::branch::Branch;
 use sim_core::shrink::{Shrinker, Size};
@@ -100,7 +101,7 @@ impl System for Cluster {
         let (report, mut footage) = watch(scenario, filmed);
         // A step check panics before the audit sees the wrong step.
         let mut unchecked = scenario.clone();
-        if matches!(report.outcome, Verdict::Panic(_)) && unchecked.knobs.remove("check.skip").is_some() {
+        if matches!(report.outcome, Verdict::Panic(_)) && unchecked.knobs.remove(SKIP_CHECKS).is_some() {
             footage.film.extend(watch(&unchecked, filmed).1.film);
         }
         let mut places = Vec::new();

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use scenarios::MessageKind;
 
+use scenarios::knobs;
+
 use super::system::{Input, Output, Role, Status, System, Witness as _};
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Delivery, Partition, Sent, Shape};
@@ -74,11 +76,7 @@ impl<S: System> Camera<S> {
 /// A witness runs code of the engine. Its passes must not count for the step checks that run only now and then: other reads of the
 /// nodes would be checked, and the filmed run would go another way.
 fn without_step_checks<T>(observe: impl FnOnce() -> T) -> T {
-    let skip = engine::knob::KNOBS.iter().find(|knob| knob.name == "check.skip").expect("the engine has step checks");
-    let before = skip.value.replace(1);
-    let observed = observe();
-    skip.set(before);
-    observed
+    knobs::with(&[(knobs::SKIP_CHECKS, 1)], observe)
 }
 
 /// The target of the log's lines about what the nodes do. It is below `engine`, so `RUST_LOG=engine=debug` selects it.
