@@ -4,6 +4,7 @@
 //! runs long statements again as jobs, and passes their rows on in parts. Here a job runs to its end at once, and its parts wait
 //! until the connection asks for them. So each answer is still certain.
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub struct SingleNode {
     ready: Ready,
     /// The numbers of requests and transactions, which all connections share.
     pub numbers: Arc<AtomicU64>,
+    /// How often jobs still pause before the running one is cancelled. `None` from then on.
+    pub pauses_until_cancel: Option<usize>,
     /// The knobs that were changed for this node, with the values that they get back.
     knobs: Vec<(&'static Knob, usize)>,
 }
@@ -46,7 +49,13 @@ impl SingleNode {
         let mut node = Node::open(config, disk, 0, |_| Ok(Memory::new())).expect(SOUND);
         node.tell_time(TIME_MS);
         node.cache_results(result_cache_bytes);
-        let mut host = Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), knobs };
+        let mut host = Self {
+            node,
+            ready: Ready::default(),
+            numbers: Arc::new(AtomicU64::new(1)),
+            pauses_until_cancel: None,
+            knobs,
+        };
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
             host.run_turns(None);
@@ -79,7 +88,7 @@ impl SingleNode {
 
     /// Goes on until the node has nothing to do.
     fn run_turns(&mut self, mut parts: Option<&mut VecDeque<Output>>) -> Option<Response> {
-        let Self { node, ready, .. } = self;
+        let Self { node, ready, pauses_until_cancel, .. } = self;
         let (mut response, mut has_work) = (None, true);
         while has_work {
             has_work = node.ready(ready).expect(SOUND) || !ready.jobs.is_empty() || node.wants_facts();
@@ -87,12 +96,24 @@ impl SingleNode {
                 assert!(response.replace(Response::collect(node, reply)).is_none(), "a call has one reply");
             }
             for job in ready.jobs.drain(..) {
+                let (client, replica) = (job.client(), node.replica());
+                let shared = RefCell::new((&mut *node, &mut *pauses_until_cancel));
+                let pause = || {
+                    let (node, pauses) = &mut *shared.borrow_mut();
+                    if **pauses == Some(0) {
+                        node.cancel(client);
+                    }
+                    **pauses = pauses.and_then(|left| left.checked_sub(1));
+                };
                 let done = match &mut parts {
-                    None => job.run(&node.replica(), &|| {}),
-                    Some(parts) => job.stream(&node.replica(), &mut |part| {
-                        parts.push_back(part);
-                        ControlFlow::Continue(())
-                    }),
+                    None => job.run(&replica, &pause),
+                    Some(parts) => {
+                        let mut take = |part| {
+                            parts.push_back(part);
+                            ControlFlow::Continue(())
+                        };
+                        job.run_with(&replica, None, &pause, Some(&mut take))
+                    }
                 };
                 node.step(Input::Done(Box::new(done))).expect(SOUND);
             }

@@ -21,6 +21,7 @@ mod session;
 mod startup;
 mod values;
 mod versions;
+mod writes;
 
 use serde::{Deserialize, Serialize};
 
@@ -53,6 +54,7 @@ pub enum Topic {
     Queues,
     Versions,
     Waits,
+    Writes,
     Operators,
 }
 
@@ -81,6 +83,7 @@ impl Topic {
         (Self::Values, 1),
         (Self::Versions, 6),
         (Self::Waits, 6),
+        (Self::Writes, 10),
     ];
 
     /// Also names the anomaly of a wrong answer.
@@ -108,6 +111,7 @@ impl Topic {
             Self::Queues => "queues",
             Self::Versions => "versions",
             Self::Waits => "waits",
+            Self::Writes => "writes",
         }
     }
 
@@ -136,6 +140,7 @@ impl Topic {
             Self::Queues => queues::hold,
             Self::Versions => versions::hold,
             Self::Waits => races::waits::hold,
+            Self::Writes => writes::hold,
         };
         hold(scene, steps)
     }
