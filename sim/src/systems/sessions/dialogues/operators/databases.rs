@@ -10,6 +10,9 @@ use engine::storage::Storage;
 
 use crate::systems::sessions::said::Wrong;
 
+const DATA_ERRORS: [SqlState; 3] =
+    [SqlState::NUMERIC_OUT_OF_RANGE, SqlState::DIVISION_BY_ZERO, SqlState::CARDINALITY_VIOLATION];
+
 /// A value whose equality and order do not come from the engine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cell {
@@ -32,7 +35,7 @@ impl Cell {
 pub enum Answer {
     Rows(Vec<Vec<Cell>>),
     /// Which of several such errors comes first is not defined.
-    ArithmeticError,
+    DataError,
 }
 
 pub struct Statement {
@@ -72,12 +75,10 @@ impl<S: Storage> Side<S> {
     pub fn ask(&mut self, query: &Statement, argument: i64) -> Result<Answer, Wrong> {
         let parameter = query.sql.contains("$1").then_some(Value::Integer(argument));
         let (columns, rows) = match self.session.run(&query.prepared, parameter.as_slice()) {
-            Ok(Output::Select { columns, rows }) => (columns, rows),
+            Ok(Output::Select { columns, rows } | Output::Returning { columns, rows, .. }) => (columns, rows),
             Ok(other) => unreachable!("a query has returned {other:?}"),
-            Err(Failure::Sql(error))
-                if [SqlState::NUMERIC_OUT_OF_RANGE, SqlState::DIVISION_BY_ZERO].contains(&error.state) =>
-            {
-                return Ok(Answer::ArithmeticError);
+            Err(Failure::Sql(error)) if DATA_ERRORS.contains(&error.state) => {
+                return Ok(Answer::DataError);
             }
             Err(failure) => return Err(unexpected(&query.sql, &failure)),
         };

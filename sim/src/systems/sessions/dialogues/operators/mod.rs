@@ -42,12 +42,14 @@ const PLAIN_KNOBS: [(&str, &[usize]); 6] = [
     ("spill.memory", &[UNLIMITED]),
 ];
 
-const SUBJECT_KNOBS: [(&str, &[usize]); 15] = [
+const SUBJECT_KNOBS: [(&str, &[usize]); 18] = [
     ("bytecode.min_rows", &[1, 1, 1, 2, 3, 5, 32]),
     ("executor.batch", &[1, 2, 3, 4, 5, 8, 17, 512, 512]),
     ("executor.batch_texts", &[0, 40, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("hash_join.partitions", &[2, 2, 3]),
     ("join.kept", &[0, 300, UNLIMITED]),
+    ("optimizer.cached_rows", &[1, 2000, 2000]),
+    ("optimizer.ranges", &[2, 4096, 4096, 4096]),
     ("parallel.first_part", &[60, 120, 250, 500, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("parallel.part_memory", &[300, 600, 1200, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("scan.buffer", &[0, 200, 4000, 4000]),
@@ -57,6 +59,7 @@ const SUBJECT_KNOBS: [(&str, &[usize]); 15] = [
     ("sort.piece", &[2, 7, UNLIMITED]),
     ("spill.block", &[50, 400, 4000, 4000]),
     ("spill.memory", &[0, 200, 400, 700, 1100, 1800, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
+    ("spool.memory", &[0, 500, UNLIMITED]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
 ];
 
@@ -66,14 +69,15 @@ enum Kind {
     Ordered,
     /// The subject runs it for each of several outer rows, and the reference as a statement for each.
     Rescanned,
-    /// It may overflow or divide by zero, but then with each plan.
+    /// It may fail, for example by an overflow, but then in both databases.
     Calculation,
 }
 
 impl Kind {
     fn rule(self) -> &'static str {
         match self {
-            Self::Unordered | Self::Rescanned => "unordered",
+            Self::Unordered => "unordered",
+            Self::Rescanned => "operator",
             Self::Ordered => "ordered",
             Self::Calculation => "calculation",
         }
@@ -151,8 +155,8 @@ impl<'s> Comparison<'s> {
         };
         self.scene.machine.record(format!("with the argument {first}: {sql}"));
         let expected = kind.normalized(self.expected(&pair.reference, &arguments)?);
-        let is_legal = kind == Kind::Calculation || expected != Answer::ArithmeticError;
-        require(self.scene, is_legal, "only calculations overflow", &pair.reference)?;
+        let is_legal = kind == Kind::Calculation || expected != Answer::DataError;
+        require(self.scene, is_legal, "only calculations fail", &pair.reference)?;
         let query = self.subject.prepare(sql)?;
         let what = format!("the answer to {}", query.sql);
         for _ in 0..PLANS_PER_QUERY {
@@ -173,7 +177,7 @@ impl<'s> Comparison<'s> {
         let query = self.reference.prepare(sql.replace('@', "$1"))?;
         let mut all = Vec::new();
         for &argument in arguments {
-            let Answer::Rows(rows) = self.reference.ask(&query, argument)? else { return Ok(Answer::ArithmeticError) };
+            let Answer::Rows(rows) = self.reference.ask(&query, argument)? else { return Ok(Answer::DataError) };
             all.extend(rows);
         }
         Ok(Answer::Rows(all))
