@@ -13,7 +13,7 @@ use super::machine::{SKEW_ROUNDS, true_time};
 use super::model::{Change, Effects, Intent, Model, integers};
 use super::network::{CLIENTS, Content, Network, Packet};
 use super::scenario::Options;
-use super::statement::Statement;
+use super::statement::{Statement, Timeout};
 use super::world::Phase;
 use super::{Broken, choose, count_outcome};
 use crate::hardware::draw::{Dice, below, chance};
@@ -57,6 +57,7 @@ pub struct Client {
     pending: Option<Request>,
     /// The round in which it sends something next.
     next_round: u64,
+    pub asleep_until: u64,
     pub operation: Operation,
 }
 
@@ -72,6 +73,7 @@ pub struct Operation {
     /// Whether an earlier attempt may still commit.
     is_retry: bool,
     divides_by_zero: bool,
+    timeout: Option<Timeout>,
     /// Whether only its ROLLBACK is left, after an error.
     has_failed: bool,
 }
@@ -102,6 +104,9 @@ impl Client {
 
     /// To be called in each round.
     pub fn act(&mut self, context: &mut Context<'_>) {
+        if context.round < self.asleep_until {
+            return;
+        }
         if self.pending.is_some() && context.phase == Phase::Faults && chance(context.dice, 15_000) {
             self.give_up(context);
         }
@@ -249,7 +254,9 @@ impl Client {
             (Statement::Commit | Statement::Rollback, effects) => *effects = None,
             (Statement::Notify, Some(effects)) => effects.notifies = true,
             (Statement::Write(write), Some(effects)) => effects.changes.extend(Change::of(write, output)),
-            (Statement::NextValue { .. }, _) => context.model.take_sequence_value(output)?,
+            (Statement::Limit(timeout), _) => operation.timeout = Some(timeout),
+            (Statement::NextValue { .. }, _) => context.model.take_sequence_values(output, 1)?,
+            (Statement::NextValues { count }, _) => context.model.take_sequence_values(output, count)?,
             _ => operation.judge_read(statement, output, snapshot, context.model)?,
         }
         operation.is_retry = false;
@@ -292,6 +299,8 @@ impl Client {
         let horizon = next_transaction(0, model.position().saturating_sub(context.options.outcome_retention));
         match (state, statement) {
             (SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED, _) => true,
+            (SqlState::QUERY_CANCELED, _) if self.operation.timeout == Some(Timeout::Statement) => true,
+            (SqlState::LOCK_NOT_AVAILABLE, _) => self.operation.timeout == Some(Timeout::Lock),
             (SqlState::DIVISION_BY_ZERO, _) => self.operation.divides_by_zero,
             (SqlState::SNAPSHOT_TOO_OLD, Statement::ReadAtPosition(position)) => position < model.watermark(),
             (SqlState::SNAPSHOT_TOO_OLD, Statement::ReadAtTime(time)) => model.position_at(time) < model.watermark(),

@@ -11,6 +11,7 @@ mod backup;
 mod client;
 mod endings;
 mod faults;
+mod injection;
 mod machine;
 mod model;
 mod network;

@@ -185,9 +185,9 @@ impl Model {
         self.require(told == logged, "wrong-outcome", || format!("the commit of {id:?} is {logged:?}, not {told:?}"))
     }
 
-    pub fn take_sequence_value(&mut self, output: &Output) -> Result<(), Broken> {
+    pub fn take_sequence_values(&mut self, output: &Output, count: usize) -> Result<(), Broken> {
         let values = integers(output);
-        let is_new = matches!(values[..], [value] if self.sequence_values.insert(value));
+        let is_new = values.len() == count && values.iter().all(|value| self.sequence_values.insert(*value));
         self.require(is_new, "duplicate-sequence-value", || format!("nextval returns {values:?} again"))
     }
 

@@ -43,6 +43,9 @@ impl World<'_> {
         self.record.event(format_args!("the faults have ended"));
         self.phase = Phase::Recovery;
         self.network.rules.clear();
+        for client in &mut self.clients {
+            client.asleep_until = 0;
+        }
         for machine in &mut self.machines {
             machine.until = FaultEnds::default();
             machine.disk.call_off_crash();

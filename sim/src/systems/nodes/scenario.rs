@@ -84,6 +84,12 @@ impl Scenario {
                 knobs.insert(name.into(), value);
             }
         }
+        // Otherwise few runs have staged commits or jobs.
+        for (name, value) in [("node.commit_part", 1), ("node.steps_at_once", 0)] {
+            if chance(random, 200_000) {
+                knobs.insert(name.into(), value);
+            }
+        }
         let stages_rows = knobs.get("node.commit_part").is_some_and(|bytes| *bytes < PADDING_BYTES);
         let count = overrides.ops.map_or(EPISODES, |ops| ops.div_ceil(OPERATIONS_PER_EPISODE));
         let random = &mut source.stream("episodes", 0);

@@ -39,6 +39,18 @@ pub enum Action {
     Vacuum,
     Index,
     Backup,
+    /// A transaction with a timeout.
+    TimedTransaction,
+    /// More values of a sequence than one reservation has.
+    Series,
+    /// A read at a time that is seldom final yet, and that other clients ask for too.
+    RecentPast,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Timeout {
+    Statement,
+    Lock,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +59,8 @@ pub enum Statement {
     Commit,
     Rollback,
     Notify,
+    /// Sets a timeout of one tick for the rest of the transaction.
+    Limit(Timeout),
     Read,
     ReadAtPosition(u64),
     ReadAtTime(u64),
@@ -54,6 +68,9 @@ pub enum Statement {
     /// The values of the sequences are far apart.
     NextValue {
         sequence: u64,
+    },
+    NextValues {
+        count: usize,
     },
     /// It changes no counter, and may commit several times.
     Upkeep(&'static str),
@@ -81,6 +98,10 @@ impl Action {
         Self::Vacuum,
         Self::Index,
         Self::Backup,
+        Self::TimedTransaction,
+        Self::TimedTransaction,
+        Self::Series,
+        Self::RecentPast,
     ];
 
     /// `None` for a backup, which needs no session. No clock is behind `time`.
@@ -89,6 +110,13 @@ impl Action {
         let statement = match self {
             Self::Backup => return None,
             Self::Transaction => return Some(transaction(dice)),
+            Self::TimedTransaction => {
+                let mut statements = transaction(dice);
+                statements.insert(1, Statement::Limit(choose(dice, &[Timeout::Statement, Timeout::Lock])));
+                return Some(statements);
+            }
+            Self::Series => Statement::NextValues { count: choose(dice, &[3, 5]) },
+            Self::RecentPast => Statement::ReadAtTime((time - time % 50).max(first_time)),
             Self::Write => write(dice),
             Self::Read => Statement::Read,
             Self::Past if chance(dice, 700_000) => Statement::ReadAtTime((time - scaled(dice, 255)).max(first_time)),
@@ -129,6 +157,9 @@ impl Statement {
             Self::Commit => "COMMIT".into(),
             Self::Rollback => "ROLLBACK".into(),
             Self::Notify => format!("NOTIFY {CHANNEL}"),
+            Self::Limit(Timeout::Statement) => "SET LOCAL statement_timeout = 20".into(),
+            Self::Limit(Timeout::Lock) => "SET LOCAL lock_timeout = 20".into(),
+            Self::NextValues { count } => format!("SELECT nextval('s0') FROM generate_series(1, {count})"),
             Self::Read => READ.into(),
             Self::ReadAtPosition(position) => format!("{READ} AS OF SYSTEM TIME {position}"),
             Self::ReadAtTime(time) => format!("{READ} AS OF SYSTEM TIME {}", AsOf::Time(time)),
