@@ -40,8 +40,12 @@ const TRUTH_TESTS: [Test; 10] = [
 /// Equal values can have different texts, as 1.0 and 1.00 do. No cache may take one for the other.
 const KEEPS_ITS_TEXT: Test = ("(SELECT @::text) = @::text", |value| value.map(|_| 1));
 
+/// The binder would make a list of a bare ARRAY.
+const IN_ARRAY: &str = "= ANY (coalesce(ARRAY[@]))";
+
 /// Tests against a list, and whether they are negated.
-const LISTS: [(&str, bool); 6] = [
+const LISTS: [(&str, bool); 7] = [
+    (IN_ARRAY, false),
     ("IN (@)", false),
     ("IN (@)", false),
     ("= ANY (ARRAY[@])", false),
@@ -112,10 +116,11 @@ impl Generator<'_> {
     pub fn column_test(&mut self, outer: &[Alias], alias: Alias) -> Expression {
         let own = self.column_of(alias);
         let own = self.computed(outer, own);
-        let test = match self.scene.below(8) {
+        let test = match self.scene.below(9) {
             0 => tested(self.scene.choose(&[IS_NULL, IS_NOT_NULL]), own),
             1 => binary(self.scene.choose(&[SAME, DIFFERENT]), own, self.operand(outer)),
             2 => return binary(EQUAL, own, self.operand(outer)),
+            3 => self.row_comparison(outer, alias),
             _ => self.key_range(outer, own),
         };
         self.maybe_tested(test)
@@ -141,7 +146,21 @@ impl Generator<'_> {
             let second = atoms[(number + 1 + self.scene.below(2)) % 3].clone();
             binary(below, first, self.maybe_tested(second))
         });
-        let whole = branches.reduce(|a, b| binary(top, a, b)).expect("there are branches");
+        let mut branches: Vec<Expression> = branches.collect();
+        if self.scene.one_in(16) {
+            // A long chain is cut into groups. These branches differ, and hardly decide anything.
+            for far in 30..45 + self.scene.below(3) as i64 {
+                let filler = binary(
+                    if top.0 == OR.0 { SAME } else { DIFFERENT },
+                    self.column_of(aliases[0]),
+                    self.constant(Some(far)),
+                );
+                branches.insert(self.scene.below(branches.len() + 1), filler);
+            }
+        }
+        let texts: Vec<&str> = branches.iter().map(|branch| branch.sql.as_str()).collect();
+        let sql = format!("({})", texts.join(if top.0 == OR.0 { " OR " } else { " AND " }));
+        let whole = branches.into_iter().reduce(|a, b| binary(top, a, b)).expect("there are branches").spelled(sql);
         self.maybe_tested(whole)
     }
 
@@ -158,7 +177,7 @@ impl Generator<'_> {
         let value = self.maybe_trapped(value);
         match self.scene.below(8) {
             0 | 1 => is_among(own, "IN (@)", vec![value, self.operand(outer)]),
-            2 => is_among(own, "= ANY (ARRAY[@])", vec![value, self.operand(outer)]),
+            2 => is_among(own, IN_ARRAY, vec![value, self.operand(outer)]),
             3 => binary(OR, binary(EQUAL, own.clone(), value), tested(IS_NULL, own)),
             _ => binary(EQUAL, own, value),
         }
@@ -168,6 +187,13 @@ impl Generator<'_> {
     fn row_comparison(&mut self, outer: &[Alias], alias: Alias) -> Expression {
         let [a, b] = [(); 2].map(|()| self.column_of(alias));
         let [x, y] = [(); 2].map(|()| self.operand(outer));
+        if self.scene.one_in(4) {
+            let (words, is_negated) = self.scene.choose(&[("IN", false), ("NOT IN", true)]);
+            let sql = format!("({0}, {1}) {words} (({2}, {3}), ({3}, {2}))", a.sql, b.sql, x.sql, y.sql);
+            let [first, second] = [[x.clone(), y.clone()], [y, x]]
+                .map(|[x, y]| binary(AND, binary(EQUAL, a.clone(), x), binary(EQUAL, b.clone(), y)));
+            return negated_if(is_negated, binary(OR, first, second).spelled(sql));
+        }
         let (whole, of_first) = self.scene.choose(&[
             (LESS, LESS),
             (AT_MOST, LESS),
@@ -232,7 +258,7 @@ impl Generator<'_> {
     /// A condition on one column that an index can serve.
     pub fn key_range(&mut self, outer: &[Alias], own: Expression) -> Expression {
         let first = self.operand(outer);
-        let first = self.maybe_trapped(first);
+        let first = self.computed(outer, first);
         match self.scene.below(16) {
             0 => tested(self.scene.choose(&[IS_NULL, IS_NULL, IS_NOT_NULL]), own),
             1 | 2 => {

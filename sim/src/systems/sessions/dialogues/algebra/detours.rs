@@ -3,7 +3,13 @@
 use super::tree::{Alias, Generator, Relation};
 
 /// `@` is the input, and `#` a number that differs for each row of `v`.
-const DETOURS: [&str; 22] = [
+const DETOURS: [&str; 26] = [
+    "SELECT a, b, c FROM (SELECT *, row_number() OVER (PARTITION BY b ORDER BY c) FROM @) g",
+    "SELECT a, b, c FROM @ WHERE # BETWEEN 1 AND 1000000000 AND # NOT IN (0, -1) AND (a = a OR a IS NULL)",
+    "WITH RECURSIVE g AS (SELECT * FROM @), h AS (SELECT * FROM g WHERE a = b UNION ALL \
+     SELECT * FROM g WHERE (a = b) IS NOT TRUE) SELECT * FROM h",
+    "WITH RECURSIVE g AS (SELECT * FROM @), h AS (SELECT *, 0 n FROM g UNION ALL \
+     SELECT a, b, c, n + 1 FROM h WHERE n < 2) SELECT a, b, c FROM h WHERE n = 1",
     "SELECT a AS b, b AS a, c FROM @ ORDER BY a, v.a, b IS NULL",
     "SELECT a, b, (SELECT c FROM (SELECT v.c AS a) v (c)) FROM @",
     "SELECT x.* FROM @, LATERAL (SELECT v.*) x",

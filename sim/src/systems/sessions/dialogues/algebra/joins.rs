@@ -144,6 +144,10 @@ impl Generator<'_> {
     /// A tree of `count` joins.
     fn join_tree(&mut self, scope: &[Alias], count: usize, kinds: &[(&str, bool, bool)]) -> Side {
         if count == 0 {
+            if self.scene.one_in(if scope.is_empty() { 10 } else { 4 }) {
+                let filtered = self.filtered(scope).1.within("SELECT * FROM @");
+                return Side::of(self.aliased(&filtered));
+            }
             return Side::of(self.source(scope));
         }
         let (kind, keeps_left, keeps_right) = self.scene.choose(kinds);

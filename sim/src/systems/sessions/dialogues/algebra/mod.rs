@@ -174,8 +174,8 @@ impl Dialogue<'_> {
             let parameters = self.draw_parameters();
             let Some(expected) = self.evaluate(WRITER, &statement, parameters) else { continue };
             // Empty inputs have their own shortcuts, and wrong rows can also appear from nothing.
-            let odds = if self.focus == Focus::Rewrites && !expected.rows.is_empty() { 1 } else { 5 };
-            if !expected.is_dull || self.scene.one_in(odds) {
+            let is_weak = if self.focus == Focus::Rewrites { expected.is_trivial } else { expected.is_dull };
+            if !is_weak || self.scene.one_in(5) {
                 return self.run_repeatedly(&statement, expected);
             }
         }

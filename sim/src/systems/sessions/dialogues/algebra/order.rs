@@ -134,7 +134,9 @@ impl Generator<'_> {
     pub fn limit(&mut self, scope: &[Alias]) -> Relation {
         let (alias, input) = self.filtered(scope);
         let order = self.order().prefix(self.scene.choose(&[1, 2, 3, 3]));
-        let places = [0, 1, 2].map(|place| order.0.iter().find(|key| key.place == place).unwrap_or(&order.0[0]).place);
+        // The last key may be hidden.
+        let shown = order.prefix((order.0.len() - usize::from(self.scene.one_in(4))).max(1));
+        let places = [0, 1, 2].map(|place| shown.0.iter().find(|key| key.place == place).unwrap_or(&order.0[0]).place);
         let items = places.map(|place| column(alias, place).sql).join(", ");
         let limit = self.count(scope, &[0, 1, 1, 2, 3, 3, 5, 7, 16, 1000]);
         let offset = self.count(scope, &[0, 0, 0, 0, 1, 3, 9]);

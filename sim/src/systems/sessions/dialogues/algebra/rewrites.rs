@@ -7,13 +7,14 @@
 use super::conditions::{EQUAL, UNEQUAL, and, or};
 use super::expressions::{binary, list};
 use super::relations::{Operator, projected};
+use super::subqueries::exists;
 use super::tables::DOCUMENTS;
 use super::tree::{Alias, Expression, Generator, Relation, column, within};
 use crate::systems::sessions::scene::Scene;
 
 /// The root of a statement.
 pub fn draw_consumer(scene: &mut Scene) -> Operator {
-    match scene.below(32) {
+    match scene.below(34) {
         0..5 => |generator, scope| generator.pushdown(scope),
         5..8 => |generator, scope| generator.restriction(scope),
         8 => |generator, scope| generator.truth_values(scope),
@@ -23,6 +24,7 @@ pub fn draw_consumer(scene: &mut Scene) -> Operator {
         15..17 => |generator, scope| generator.semijoin(scope),
         17..19 => |generator, scope| generator.joins(scope),
         19 => |generator, scope| generator.extremes(scope),
+        20 | 21 => |generator, scope| generator.decorrelation(scope),
         _ => draw_producer(scene),
     }
 }
@@ -145,6 +147,20 @@ impl Generator<'_> {
         });
         // A NULL makes NOT IN reject all rows. As a count, that result is not taken for dull.
         self.counted(outer, left.filtered(outer, vec![test]))
+    }
+
+    /// EXISTS of a query that reads the outer row at any depth. Only from some places can that move into a semijoin.
+    fn decorrelation(&mut self, scope: &[Alias]) -> Relation {
+        let (outer, table) = self.stored_table();
+        let inner = within(scope, outer);
+        let query = if self.scene.one_in(2) { self.joins(&inner) } else { draw_producer(self.scene)(self, &inner) };
+        let test = self.maybe_tested(exists(query));
+        let kept = table.clone().filtered(outer, vec![test]).within("SELECT * FROM @");
+        Relation::new(kept.sql.clone(), move |bindings| {
+            let rows = kept.rows(bindings);
+            bindings.is_trivial |= rows.len() == table.rows(bindings).len();
+            rows
+        })
     }
 
     /// Reads one column of its producer, or none.

@@ -70,6 +70,13 @@ impl Generator<'_> {
                 let target = format!("{} AS s{alias}", self.tables[UNCONSTRAINED].name);
                 source.within(&format!("INSERT INTO {target} SELECT * FROM @ RETURNING {}", self.integers(alias).sql))
             }
+            3 => {
+                let (_, chosen) = self.key_scan(scope);
+                let (alias, locked) = self.aliased(&chosen.within("SELECT * FROM @ FOR UPDATE"));
+                let kept = locked.filtered(alias, vec![self.column_test(scope, alias)]);
+                kept.within(&format!("SELECT {} FROM @", self.integers(alias).sql))
+            }
+            4 => self.update_or_delete(scope).within("WITH written (a, b, c) AS (@) SELECT * FROM written"),
             _ => self.update_or_delete(scope),
         }
     }

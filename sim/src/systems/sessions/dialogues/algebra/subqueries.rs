@@ -20,6 +20,12 @@ const COUNTING_CLAUSES: [(&str, usize); 6] = [
     ("GROUP BY ()", 0),
 ];
 
+pub fn exists(query: Relation) -> Expression {
+    Expression::new(format!("EXISTS ({})", query.sql), move |bindings| {
+        Some(i64::from(!query.rows(bindings).is_empty()))
+    })
+}
+
 impl Generator<'_> {
     /// An item of FROM with a WHERE that joins it to the row of `outer`.
     fn partners(&mut self, scope: &[Alias], outer: Alias) -> (Alias, Relation) {
@@ -34,10 +40,7 @@ impl Generator<'_> {
         self.operators_left = self.operators_left.saturating_sub(1);
         if self.operators_left > 0 && self.scene.one_in(3) {
             // No projection hides the joins, groups or LIMIT of this query from the optimizer.
-            let query = self.relation(scope);
-            return Expression::new(format!("EXISTS ({})", query.sql), move |bindings| {
-                Some(i64::from(!query.rows(bindings).is_empty()))
-            });
+            return exists(self.relation(scope));
         }
         let (alias, input) = if self.scene.one_in(3) { self.partners(scope, outer) } else { self.filtered(scope) };
         if self.scene.one_in(10) {

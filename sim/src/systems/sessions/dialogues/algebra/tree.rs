@@ -109,7 +109,9 @@ pub struct Evaluation {
     pub rows: Vec<Row>,
     trapped: BTreeSet<i64>,
     has_surplus_row: bool,
-    /// Whether mistakes would hardly show: the result is empty or an error, or a part of the query has no effect.
+    /// Whether mistakes would hardly show: the result is empty, an error, or the whole input.
+    pub is_trivial: bool,
+    /// Whether it is trivial, or a part of the query has no effect.
     pub is_dull: bool,
 }
 
@@ -119,13 +121,15 @@ impl Evaluation {
         let mut bindings =
             Bindings { rows: vec![parameters], session, tables: Rc::clone(tables), ..Bindings::default() };
         let rows = sorted(query.rows(&mut bindings));
-        let Bindings { trapped, has_surplus_row, effects, work, .. } = bindings;
-        let is_dull = rows.is_empty() || has_surplus_row || effects.values().any(|has_effect| !has_effect);
+        let Bindings { trapped, has_surplus_row, is_trivial, effects, work, .. } = bindings;
+        let is_trivial = is_trivial || rows.is_empty() || has_surplus_row;
+        let is_dull = is_trivial || effects.values().any(|has_effect| !has_effect);
         (work <= MAX_WORK && rows.len() <= MAX_RESULT_ROWS).then_some(Self {
             parameters,
             rows,
             trapped,
             has_surplus_row,
+            is_trivial,
             is_dull,
         })
     }
@@ -162,6 +166,8 @@ pub struct Bindings {
     pub trapped: BTreeSet<i64>,
     /// Whether a scalar subquery has had more than one row.
     pub has_surplus_row: bool,
+    /// Whether the condition at which the query aims has let all rows pass.
+    pub is_trivial: bool,
     effects: BTreeMap<Alias, bool>,
     work: usize,
 }
