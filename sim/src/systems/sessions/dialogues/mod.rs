@@ -9,6 +9,7 @@ mod in_memory;
 mod limits;
 mod locks;
 mod logins;
+mod migrations;
 mod monitoring;
 mod operators;
 mod policies;
@@ -55,6 +56,7 @@ pub enum Topic {
     Versions,
     Waits,
     Writes,
+    Migrations,
     Operators,
 }
 
@@ -68,6 +70,7 @@ impl Topic {
         (Self::Limits, 2),
         (Self::Locks, 2),
         (Self::Logins, 1),
+        (Self::Migrations, 0),
         (Self::Monitoring, 1),
         (Self::Notifications, 1),
         (Self::Operators, 0),
@@ -95,6 +98,7 @@ impl Topic {
             Self::Limits => "limits",
             Self::Locks => "locks",
             Self::Logins => "logins",
+            Self::Migrations => "migrations",
             Self::Monitoring => "monitoring",
             Self::Notifications => "notifications",
             Self::Operators => "operators",
@@ -124,6 +128,7 @@ impl Topic {
             Self::Limits => limits::hold,
             Self::Locks => locks::hold,
             Self::Logins => logins::hold,
+            Self::Migrations => migrations::hold,
             Self::Monitoring => monitoring::hold,
             Self::Notifications => |scene, steps| session::hold(scene, steps, Some(Feature::Notifications)),
             Self::Operators => operators::hold,
