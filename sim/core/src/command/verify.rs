@@ -30,6 +30,9 @@ const CANNOT_TELL: u8 = 125;
 /// If the earlier rates predict this many failures, the chance to see none is below 5 %.
 const CONVINCING_FAILURES: f64 = 3.0;
 
+/// A short `--time-limit` must not turn a slow run into a hang.
+const LEAST_HANG_LIMIT: Duration = Duration::from_secs(10);
+
 #[derive(Args)]
 #[command(
     after_help = "Exit codes, as `git bisect run` expects them: 0 no run fails, 1 a run fails, 125 this build cannot tell."
@@ -44,7 +47,7 @@ pub(super) struct Verify {
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     time_limit: u64,
     /// Play in worker processes, and fail a run that ends its process or takes more real time than this [for a trace of such a
-    /// failure: 300]
+    /// failure: --time-limit, but at least 10]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     hang_limit: Option<u64>,
     /// Stop at the first failure
@@ -118,7 +121,8 @@ impl Verify {
         if self.record {
             files::check_writable(&self.path)?;
         }
-        let limits = WorkerLimits::default().or_defaults();
+        let (clock, time_limit) = (WallClock::start(), Duration::from_secs(self.time_limit));
+        let limits = Limits { time: time_limit.max(LEAST_HANG_LIMIT), ..WorkerLimits::default().or_defaults() };
         let replayer = match self.hang_limit.map(Duration::from_secs) {
             Some(time) => Replayer::in_workers::<S>(&trace.outcome, Limits { time, ..limits })?,
             None => Replayer::of::<S>(&trace.outcome, limits)?,
@@ -128,7 +132,8 @@ impl Verify {
         let fails = self.counts_as_failure(&own.outcome, &trace.outcome);
         ensure!(fails || !self.record, "the trace does not fail, so --record would erase its failure: leave it out");
         let neighbours = Neighbours::<S>::of(&trace.scenario);
-        let tally = if fails && self.fail_fast {
+        let is_out_of_time = clock.elapsed() >= time_limit && !self.record;
+        let tally = if fails && (self.fail_fast || is_out_of_time) {
             Tally::default()
         } else {
             self.tally(&trace.outcome, &|index| (neighbours.is_reduced(index), play(&neighbours.get(index))))
