@@ -66,6 +66,11 @@ impl Finding {
     }
 }
 
+/// A file of the standard library is like `/rustc/COMMIT/library/core/src/time.rs`. A new compiler must not make a failure new.
+pub(crate) fn without_compiler(file: &str) -> &str {
+    file.strip_prefix("/rustc/").and_then(|rest| rest.split_once('/')).map_or(file, |(_, rest)| rest)
+}
+
 impl Verdict {
     pub fn is_pass(&self) -> bool {
         matches!(self, Self::Pass)
@@ -121,7 +126,7 @@ impl Verdict {
                 // The message begins like "panicked at engine/raft/src/core.rs:12:5:". The line is left out, because it
                 // changes with every edit of the file.
                 let place = message.strip_prefix("panicked at ").and_then(|rest| rest.split(':').next());
-                format!("{}/{checker}/{anomaly}@{}", self.class(), place.unwrap_or("unknown"))
+                format!("{}/{checker}/{anomaly}@{}", self.class(), place.map_or("unknown", without_compiler))
             }
             Self::Safety(found)
             | Self::Liveness(found)

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::verdict::{Finding, Verdict};
+use crate::verdict::{Finding, Verdict, without_compiler};
 use crate::worker;
 
 const WRONG_ANSWER: &str = "safety/wrong-answer";
@@ -78,7 +78,7 @@ impl Symptom {
     /// Reads what Rust prints, like `panicked at src/log.rs:12:5: no entry 7`.
     fn of_panic(text: &str) -> Option<Self> {
         let mut parts = text.split_once("panicked at ")?.1.splitn(4, ':');
-        let (file, line) = (parts.next()?, parts.next()?.parse().ok()?);
+        let (file, line) = (without_compiler(parts.next()?), parts.next()?.parse().ok()?);
         // The path of a dependency begins with folders of the machine that has built it.
         let start = file.rmatch_indices('/').nth(2).filter(|_| file.starts_with('/')).map_or(0, |(slash, _)| slash + 1);
         Some(Self {
@@ -144,6 +144,7 @@ mod tests {
             "panic/a/b/src/log.rs: lacks entry"
         );
         assert_eq!(panic("panicked at /home/me/redb/src/db.rs:1:1: no key \"k\""), "panic/redb/src/db.rs: no key");
+        assert_eq!(panic("panicked at /rustc/5980/library/core/src/time.rs:1:1:"), "panic/library/core/src/time.rs");
         assert_eq!(name(Verdict::Safety, "bank", "", &[]), name(Verdict::Safety, "append", "", &[]));
         assert_eq!(name(Verdict::Safety, "raft", "term 3", &[]), "safety/raft/x");
         assert_eq!(name(Verdict::Safety, "exec", "", &["hello", "KeyError: 'k'"]), "safety/exec/x: KeyError");
