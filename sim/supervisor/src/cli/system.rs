@@ -145,8 +145,15 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
     }
 
     fn play(scenario: &Scenario, _: Purpose) -> Played<()> {
+        let mut log = Vec::new();
         let report = match scenario.play_in_worker() {
-            Ok((answer, cpu_us)) => answer.report(scenario.seed, Self::NAME, cpu_us),
+            Ok((answer, cpu_us)) => {
+                // The evidence of `exec` is the end of the program's output, also after a pass.
+                if !IS_CRASH {
+                    log.clone_from(&answer.finding.evidence);
+                }
+                answer.report(scenario.seed, Self::NAME, cpu_us)
+            }
             Err(error) => {
                 let finding = Finding {
                     checker: Self::NAME.into(),
@@ -163,6 +170,7 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
             text: found.message.clone(),
         };
         let mut played = Played::from(report);
+        played.log = log;
         played.story.extend(played.report.outcome.finding().map(note));
         played
     }
