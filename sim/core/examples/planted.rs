@@ -83,6 +83,8 @@ fn finding(checker: &str, anomaly: &str, message: String) -> Finding {
     Finding { checker: checker.into(), anomaly: anomaly.into(), message, ..Finding::nothing() }
 }
 
+/// Tests look for its name on the stack.
+#[inline(never)]
 fn run(seed: u64) -> Verdict {
     assert!(!acts("read", seed), "page {seed} is missing");
     assert!(!acts("write", seed), "page {seed} is missing");

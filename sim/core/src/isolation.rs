@@ -16,7 +16,7 @@ use crate::report::Report;
 use crate::verdict::{Finding, Verdict};
 
 /// The name of the threads that play universes.
-const THREAD: &str = "universe";
+pub(crate) const THREAD: &str = "universe";
 
 thread_local! {
     /// The message and the place of the last panic on this thread, until the run ends.

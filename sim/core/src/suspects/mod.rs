@@ -11,6 +11,7 @@ mod ranking;
 mod spectrum;
 mod symbols;
 
+use std::backtrace::Backtrace;
 use std::time::Duration;
 
 use commands::Progress;
@@ -80,6 +81,16 @@ pub(crate) fn section<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> S
     text
 }
 
+/// The functions of a stack that can be under test. The innermost one comes first.
+pub(crate) fn on_stack(backtrace: &Backtrace) -> Vec<String> {
+    // The standard library offers the frames only as text, in lines like `  7: name`.
+    let text = backtrace.to_string();
+    let names = text.lines().filter_map(|line| Some(symbols::function_of(line.split_once(": ")?.1)));
+    let mut functions: Vec<String> = names.filter(|function| can_be_tested(function)).collect();
+    functions.dedup();
+    functions
+}
+
 fn can_be_tested(path: &str) -> bool {
     let Some((root, _)) = path.split_once("::") else { return false };
     // The standard library also has paths that begin with a type, like `usize::get` and `T::into`.
@@ -103,7 +114,7 @@ fn rank(
     let observe = |run, rules: Vec<String>| {
         let (((report, log), calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
         let mut signs: Vec<Sign> = rules.into_iter().map(Sign::Rule).collect();
-        signs.extend(backtrace.iter().flat_map(|backtrace| spectrum::of_panic(backtrace, is_tested)));
+        signs.extend(backtrace.iter().flat_map(on_stack).filter(|path| is_tested(path)).map(Sign::Panic));
         signs.extend(spectrum::of_report(&report, is_tested));
         signs.extend(spectrum::of_calls(calls, is_tested));
         signs.extend(spectrum::of_log(&log));

@@ -1,6 +1,5 @@
 //! What one run has shown.
 
-use std::backtrace::Backtrace;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -106,12 +105,4 @@ pub(super) fn of_calls(calls: Vec<Call>, is_tested: &dyn Fn(&str) -> bool) -> Ve
         signs.extend(caller.map(|caller| Sign::Call { caller, callee: &function.path }));
     }
     signs
-}
-
-/// The innermost function comes first.
-pub(super) fn of_panic(backtrace: &Backtrace, is_tested: &dyn Fn(&str) -> bool) -> Vec<Sign> {
-    // The standard library offers the frames only as text, in lines like `  7: name`.
-    let text = backtrace.to_string();
-    let names = text.lines().filter_map(|line| Some(symbols::function_of(line.split_once(": ")?.1)));
-    names.filter(|function| is_tested(function)).map(Sign::Panic).collect()
 }

@@ -6,6 +6,7 @@
 
 mod pool;
 mod serve;
+mod stack_dump;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};

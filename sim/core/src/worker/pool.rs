@@ -23,7 +23,7 @@ use signal_hook::consts::{SIGABRT, SIGHUP, SIGINT, SIGKILL, SIGTERM, SIGXCPU};
 use signal_hook::low_level::signal_name;
 
 use super::serve::SHRINKING_TIME;
-use super::{CHECKER, COMMAND, Reply, Request, Setup, Source, line_of, send};
+use super::{CHECKER, COMMAND, Reply, Request, Setup, Source, line_of, send, stack_dump};
 use crate::System;
 use crate::branch::Branch;
 use crate::host::stacks;
@@ -158,10 +158,12 @@ impl Worker {
                 break Ending::MemoryLimit;
             }
         };
-        self.process.kill()?;
         // A process that the worker has started may keep the pipe open.
-        let last_lines = self.last_lines.recv_timeout(Duration::from_secs(5)).unwrap_or_default();
-        Ok(Err(Loss { ending, last_lines }))
+        let last_lines = || self.last_lines.recv_timeout(Duration::from_secs(5)).ok();
+        let prints_stack = matches!(ending, Ending::TimeLimit) && stack_dump::request(self.process.id());
+        let with_stack = if prints_stack { last_lines() } else { None };
+        self.process.kill()?;
+        Ok(Err(Loss { ending, last_lines: with_stack.or_else(last_lines).unwrap_or_default() }))
     }
 
     /// Only Linux tells it.

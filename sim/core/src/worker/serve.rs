@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::de::DeserializeOwned;
 
-use super::{Reply, Request, Run, Setup, Source, line_of, send};
+use super::{Reply, Request, Run, Setup, Source, line_of, send, stack_dump};
 use crate::host::stacks;
 use crate::report::Report;
 use crate::saved::Saved;
@@ -72,6 +72,7 @@ pub(crate) struct Connection(BufReader<UnixStream>);
 impl Connection {
     pub fn open() -> anyhow::Result<(Self, Setup)> {
         end_with_parent()?;
+        stack_dump::listen()?;
         let mut connection = Self(BufReader::new(io::stdin().as_fd().try_clone_to_owned()?.into()));
         let setup = connection.receive().ok().flatten().context("only a sweep can start a worker")?;
         Ok((connection, setup))

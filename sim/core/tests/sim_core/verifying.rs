@@ -45,6 +45,15 @@ fn a_run_that_ends_its_process_is_shrunk_shown_and_verified() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_hang_tells_where_it_was_stopped() {
+    let place = Place::new();
+    place.run("hang:20", "sweep --seeds 19..20 --hang-limit 1", 3);
+    let shown = place.run("hang:20", "show failures/planted-19.json", 3);
+    assert!(shown.contains("it was stopped in planted::"), "{shown}");
+}
+
+#[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #[ignore = "needs nm, and a build without inlining"]
 fn the_function_that_only_failing_runs_enter_is_a_suspect() {
