@@ -44,13 +44,16 @@ impl<'a, S: System> Neighbours<'a, S> {
     }
 
     /// When all reduced neighbours have had their turn, they come again with other seeds.
+    pub(crate) fn nth_reduced(&self, index: usize) -> Option<S::Scenario> {
+        let round = index.checked_div(self.reduced.len())?;
+        Some(with_later_seed::<S>(&self.reduced[index % self.reduced.len()], round))
+    }
+
     pub(crate) fn get(&self, index: usize) -> S::Scenario {
-        match self.reduced.len() {
-            0 => self.reseeded(index),
-            count if self.is_reduced(index) => {
-                with_later_seed::<S>(&self.reduced[index / 2 % count], index / 2 / count)
-            }
-            _ => self.reseeded(index / 2),
+        match self.nth_reduced(index / 2) {
+            None => self.reseeded(index),
+            Some(reduced) if self.is_reduced(index) => reduced,
+            Some(_) => self.reseeded(index / 2),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Tells which functions a run enters, in a program that was not built for coverage.
+//! Tells which [basic blocks](super::blocks) a run enters, in a program that was not built for coverage.
 //!
-//! The first byte of each watched function is replaced by a breakpoint, in the memory of this process. The handler of `SIGTRAP`
-//! notes the call, puts the byte back, and lets the function go on. So a run pays one signal for each function that it enters, and
-//! a sweep pays nothing. An inlined function has no first byte, and counts as a part of its caller.
+//! The first byte of each watched block is replaced by a breakpoint, in the memory of this process. The handler of `SIGTRAP`
+//! notes the entry, puts the byte back, and lets the block go on. So a run pays one signal for each block that it enters, and
+//! a sweep pays nothing.
 //!
 //! The breakpoints belong to the whole process, so only one run is watched at a time.
 
@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU8, AtomicUsize};
 
 use commands::files;
 
-use super::spectrum::Call;
-use super::symbols::{self, SYMBOLS, Symbol};
+use super::blocks::{self, Code};
+use super::symbols::{SYMBOLS, Symbol};
 
 /// The instruction `int3`.
 const BREAKPOINT: u8 = 0xCC;
@@ -25,54 +25,89 @@ const PAGE_BYTES: usize = 4_096;
 
 struct Function {
     symbol: &'static Symbol,
+    first_block: Block,
+    /// In order of address. They are looked for when a failing run has entered the function.
+    later_blocks: OnceLock<Vec<Block>>,
+}
+
+struct Block {
+    address: usize,
     first_byte: u8,
-    /// The value of [`CALLS`] at its first call, or 0 if there was none.
+    /// The value of [`ENTRIES`] when the run first entered it, or 0 if it has not.
     order: AtomicUsize,
-    return_address: AtomicUsize,
 }
 
 /// All of the program, in order of address. Their code is writable.
 static FUNCTIONS: OnceLock<Vec<Function>> = OnceLock::new();
-static CALLS: AtomicUsize = AtomicUsize::new(1);
+static ENTRIES: AtomicUsize = AtomicUsize::new(1);
 
-pub(super) struct Coverage(Vec<&'static Function>);
+pub(super) struct Coverage(Vec<&'static Block>);
 
 impl Coverage {
-    /// Watches nothing if the machine does not allow it. The handler runs code of this crate and of the standard library, so
-    /// `is_watched` must refuse those.
-    pub fn of(is_watched: &dyn Fn(&str) -> bool) -> Self {
+    /// Watches the blocks of the functions that `run` enters, or nothing if the machine does not allow it. The handler runs code of
+    /// this crate and of the standard library, so `is_watched` must refuse those.
+    pub fn of(is_watched: &dyn Fn(&str) -> bool, run: impl FnOnce()) -> Self {
         if !SYMBOLS.iter().any(|symbol| is_watched(&symbol.path)) {
             return Self(Vec::new());
         }
-        let functions = FUNCTIONS.get_or_init(|| prepare().unwrap_or_default());
-        Self(functions.iter().filter(|function| is_watched(&function.symbol.path)).collect())
+        let all = FUNCTIONS.get_or_init(|| prepare().unwrap_or_default());
+        let mut functions: Vec<&Function> = all.iter().filter(|function| is_watched(&function.symbol.path)).collect();
+        Self(functions.iter().map(|function| &function.first_block).collect()).watch(run);
+        functions.retain(|function| function.first_block.was_entered());
+        let code: Vec<Code> = functions.iter().map(|function| function.code()).collect();
+        let mut watched = Vec::new();
+        for (function, addresses) in functions.into_iter().zip(blocks::of(&code)) {
+            watched.push(&function.first_block);
+            watched.extend(function.later_blocks.get_or_init(|| addresses.into_iter().map(Block::at).collect()));
+        }
+        Self(watched)
     }
 
-    /// Also returns the first call of each function, in order.
-    pub fn watch<T>(&self, run: impl FnOnce() -> T) -> (T, Vec<Call>) {
-        for function in &self.0 {
-            function.order.store(0, SeqCst);
-            function.begin_with(BREAKPOINT);
+    /// Goes on watching only the blocks with these addresses.
+    pub fn retain(&mut self, is_wanted: impl Fn(usize) -> bool) {
+        self.0.retain(|block| is_wanted(block.address));
+    }
+
+    /// Also returns the addresses of the blocks that the run enters, in the order of their first entries.
+    pub fn watch<T>(&self, run: impl FnOnce() -> T) -> (T, Vec<usize>) {
+        for block in &self.0 {
+            block.order.store(0, SeqCst);
+            block.begin_with(BREAKPOINT);
         }
         let result = run();
-        for function in &self.0 {
-            function.begin_with(function.first_byte);
+        for block in &self.0 {
+            block.begin_with(block.first_byte);
         }
-        let mut entered: Vec<_> = self.0.iter().filter(|function| function.order.load(SeqCst) > 0).collect();
-        entered.sort_by_cached_key(|function| function.order.load(SeqCst));
-        let calls = entered.into_iter().map(|function| Call {
-            function: function.symbol,
-            caller: symbols::containing(function.return_address.load(SeqCst).saturating_sub(1)),
-        });
-        (result, calls.collect())
+        let mut entered: Vec<_> = self.0.iter().filter(|block| block.was_entered()).collect();
+        entered.sort_by_cached_key(|block| block.order.load(SeqCst));
+        (result, entered.into_iter().map(|block| block.address).collect())
     }
 }
 
 impl Function {
+    fn code(&self) -> Code {
+        let Symbol { address, bytes, .. } = *self.symbol;
+        // SAFETY: `prepare` has made the code readable, and no breakpoint is set now.
+        let bytes = unsafe { std::slice::from_raw_parts(ptr::with_exposed_provenance::<u8>(address), bytes) };
+        Code { address, bytes: bytes.to_vec() }
+    }
+}
+
+impl Block {
+    fn at(address: usize) -> Self {
+        // SAFETY: The address is within a function, which `prepare` has made readable.
+        let first_byte = unsafe { ptr::with_exposed_provenance::<u8>(address).read() };
+        Self { address, first_byte, order: AtomicUsize::new(0) }
+    }
+
+    fn was_entered(&self) -> bool {
+        self.order.load(SeqCst) > 0
+    }
+
     fn begin_with(&self, byte: u8) {
         // SAFETY: `prepare` has made the code writable, and no reference points to it. Another thread sees either the breakpoint or
         // the original byte, and both lead to the same instruction.
-        unsafe { AtomicU8::from_ptr(ptr::with_exposed_provenance_mut(self.symbol.address)) }.store(byte, SeqCst);
+        unsafe { AtomicU8::from_ptr(ptr::with_exposed_provenance_mut(self.address)) }.store(byte, SeqCst);
     }
 }
 
@@ -85,7 +120,7 @@ fn prepare() -> Option<Vec<Function>> {
     }
     let code: Vec<&'static Symbol> = SYMBOLS.iter().filter(|symbol| symbol.is_code).collect();
     let start = code.first()?.address / PAGE_BYTES * PAGE_BYTES;
-    let bytes = code.last()?.address + 1 - start;
+    let bytes = code.last().map(|last| last.address + last.bytes)? - start;
     let access = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
     // SAFETY: The pages lose no permission. A `sigaction` of zeros is valid, and the handler has the signature for `SA_SIGINFO`.
     let is_ready = unsafe {
@@ -97,10 +132,8 @@ fn prepare() -> Option<Vec<Function>> {
     };
     let function = |symbol: &'static Symbol| Function {
         symbol,
-        // SAFETY: `mprotect` has accepted this page, so it is mapped and readable.
-        first_byte: unsafe { ptr::with_exposed_provenance::<u8>(symbol.address).read() },
-        order: AtomicUsize::new(0),
-        return_address: AtomicUsize::new(0),
+        first_block: Block::at(symbol.address),
+        later_blocks: OnceLock::new(),
     };
     is_ready.then(|| code.into_iter().map(function).collect())
 }
@@ -109,15 +142,21 @@ extern "C" fn on_breakpoint(_: c_int, _: *mut libc::siginfo_t, context: *mut c_v
     // SAFETY: The kernel passes the context of the interrupted thread, which nothing else uses now.
     let registers = unsafe { &mut (*context.cast::<libc::ucontext_t>()).uc_mcontext.gregs };
     registers[libc::REG_RIP as usize] -= 1;
-    let [address, stack] = [libc::REG_RIP, libc::REG_RSP].map(|register| registers[register as usize] as usize);
-    let functions = FUNCTIONS.get().map_or(&[][..], Vec::as_slice);
-    let Ok(index) = functions.binary_search_by_key(&address, |function| function.symbol.address) else {
+    let Some(block) = find_block(registers[libc::REG_RIP as usize] as usize) else {
         // Without the handler, this signal would have ended the process too.
         std::process::abort()
     };
-    let function = &functions[index];
-    // SAFETY: At the first byte of a function, the return address is on top of the stack.
-    function.return_address.store(unsafe { ptr::with_exposed_provenance::<usize>(stack).read() }, SeqCst);
-    function.order.store(CALLS.fetch_add(1, SeqCst), SeqCst);
-    function.begin_with(function.first_byte);
+    block.order.store(ENTRIES.fetch_add(1, SeqCst), SeqCst);
+    block.begin_with(block.first_byte);
+}
+
+fn find_block(address: usize) -> Option<&'static Block> {
+    let functions = FUNCTIONS.get()?;
+    match functions.binary_search_by_key(&address, |function| function.first_block.address) {
+        Ok(index) => Some(&functions[index].first_block),
+        Err(next) => {
+            let blocks = functions[..next].last()?.later_blocks.get()?;
+            blocks.get(blocks.binary_search_by_key(&address, |block| block.address).ok()?)
+        }
+    }
 }

@@ -1,13 +1,16 @@
 //! Names the code that is most likely to cause a failure.
 //!
-//! The failing scenario and its [neighbours](crate::neighbours) are played. Each run shows *signs*: the functions that it enters,
+//! The failing scenario and its [neighbours](crate::neighbours) are played. Each run shows *signs*: the basic blocks that it enters,
 //! the probes that it passes, the rules that it breaks, its faults, its log, and the stack of its panic. A sign is suspect if the failing
 //! runs show it, and the passing ones do not. This is statistical fault localization (Liblit et al., "Scalable Statistical Bug
-//! Isolation", PLDI 2005). The ranking is evidence and no proof: a function that runs in every universe can be wrong too.
+//! Isolation", PLDI 2005). The ranking is evidence and no proof: a line that runs in every universe can be wrong too.
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod blocks;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "no_coverage.rs")]
 mod coverage;
 mod ranking;
+mod source;
 mod spectrum;
 mod symbols;
 
@@ -54,6 +57,14 @@ const HARNESS: [&str; 18] = [
     "xxhash_rust",
 ];
 
+/// The failing scenario, or one of its neighbours.
+#[derive(Clone, Copy)]
+enum Run {
+    Original,
+    Reseeded(usize),
+    Reduced(usize),
+}
+
 /// Ranks the suspects of a scenario with this outcome, and returns them below a title. There are no lines if no code is to blame, as for a
 /// broken rule of the user.
 pub fn lines<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> Vec<String> {
@@ -61,7 +72,11 @@ pub fn lines<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> Vec<String
         return Vec::new();
     }
     let neighbours = Neighbours::<S>::of(scenario);
-    let nth = |run: usize| run.checked_sub(1).map_or_else(|| scenario.clone(), |index| neighbours.get(index));
+    let nth = |run| match run {
+        Run::Original => scenario.clone(),
+        Run::Reseeded(index) => neighbours.reseeded(index),
+        Run::Reduced(index) => neighbours.nth_reduced(index).unwrap_or_else(|| neighbours.reseeded(NEIGHBOURS + index)),
+    };
     rank(
         &|run| {
             let played = S::play(&nth(run), Purpose::Suspects);
@@ -101,37 +116,45 @@ fn can_be_tested(path: &str) -> bool {
     is_crate && !HARNESS.contains(&root) && !path.starts_with("engine_base::probe::")
 }
 
-/// Run 0 is the failing scenario, and the others are its neighbours. `play` returns the report and the log.
+/// `play` returns the report and the log.
 fn rank(
-    play: &dyn Fn(usize) -> (Report, Vec<String>),
-    broken_rules: &dyn Fn(usize) -> Vec<String>,
+    play: &dyn Fn(Run) -> (Report, Vec<String>),
+    broken_rules: &dyn Fn(Run) -> Vec<String>,
     is_tested: &dyn Fn(&str) -> bool,
 ) -> Vec<String> {
     #[expect(clippy::disallowed_types, reason = "outside of any universe")]
     static BREAKPOINTS: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let _only_user = BREAKPOINTS.lock();
-    let coverage = Coverage::of(is_tested);
-    let observe = |run, rules: Vec<String>| {
-        let (((report, log), calls), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
+    let mut coverage = Coverage::of(is_tested, || drop(play(Run::Original)));
+    let observe = |coverage: &Coverage, run, rules: Vec<String>| {
+        let (((report, log), blocks), backtrace) = isolation::with_backtrace(|| coverage.watch(|| play(run)));
         let mut signs: Vec<Sign> = rules.into_iter().map(Sign::Rule).collect();
         signs.extend(backtrace.iter().flat_map(on_stack).filter(|path| is_tested(path)).map(Sign::Panic));
         signs.extend(spectrum::of_report(&report, is_tested));
-        signs.extend(spectrum::of_calls(calls, is_tested));
         signs.extend(spectrum::of_log(&log));
+        signs.extend(blocks.into_iter().map(Sign::Block));
         (report.outcome, signs)
     };
     let (clock, progress) = (WallClock::start(), Progress::new(NEIGHBOURS as u64, "neighbours", Some(TIME_LIMIT)));
-    let rules = broken_rules(0);
+    let rules = broken_rules(Run::Original);
     // The audit costs a further run, and only rules that the scenario itself breaks are suspects.
     let needs_audit = !rules.is_empty();
-    let (_, signs) = observe(0, rules);
+    let (_, signs) = observe(&coverage, Run::Original, rules);
     if signs.is_empty() {
-        return vec!["no suspects: this run shows no functions, probes, faults or log".into()];
+        return vec![
+            "no suspects: the code under test cannot be watched, and the run has no probes, faults or log".into(),
+        ];
     }
     let mut comparison = Comparison::default();
     comparison.failing.add(signs.clone());
-    for run in (1..=NEIGHBOURS).take_while(|_| clock.elapsed() < TIME_LIMIT && !interrupt::has_come()) {
-        match observe(run, if needs_audit { broken_rules(run) } else { Vec::new() }) {
+    let mut reduced = 0;
+    for played in (0..NEIGHBOURS).take_while(|_| clock.elapsed() < TIME_LIMIT && !interrupt::has_come()) {
+        // A failure that needs no luck comes with each seed, and only reduced neighbours tell anything new.
+        let wants_reduced = comparison.has_more_failures() || played % 2 == 1;
+        let run = if wants_reduced { Run::Reduced(reduced) } else { Run::Reseeded(played - reduced) };
+        reduced += usize::from(wants_reduced);
+        coverage.retain(|address| comparison.is_candidate(address));
+        match observe(&coverage, run, if needs_audit { broken_rules(run) } else { Vec::new() }) {
             (Verdict::Pass, signs) => comparison.passing.add(signs),
             (outcome, signs) if is_failure(&outcome) => comparison.failing.add(signs),
             _ => {}

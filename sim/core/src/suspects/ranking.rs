@@ -1,11 +1,12 @@
 //! Ranks the signs of a failing run, and puts the best ones into words.
 //!
 //! A correct engine breaks no rule and does not panic, so these signs come first. All others mean something only beside runs that
-//! pass. Dozens of functions often separate the runs equally well. Among these, the larger ones have more room for a mistake, and
-//! those that the run enters late have more to do with its failure than with its start.
+//! pass. Hundreds of blocks often separate the runs equally well, because all that follows a wrong decision is new too. So a block
+//! counts more if the run leaves the path of the passing ones there, and if that is shortly before the failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::source;
 use super::spectrum::Sign;
 
 /// How many suspects are shown, and how many of them can be broken rules.
@@ -18,14 +19,21 @@ const ENOUGH_RUNS: usize = 5;
 /// A sign is weak if its share of the failing runs exceeds that of the passing ones by less than this.
 const CLEAR_CONTRAST: f64 = 0.3;
 
-/// Beyond this, the size of a function tells more about inlining than about its source.
-const LARGE_BYTES: usize = 2_000;
+/// How many of the best signs are looked up in the source. One function can have dozens of them.
+const CANDIDATES: usize = 400;
 
-/// Which function calls another one first can be chance.
-const CALL_WEIGHT: f64 = 0.8;
+/// A block that so many passing runs have entered is no suspect.
+const CLEARING_RUNS: usize = 12;
 
-/// That of a middling function, for a sign without a size or a time.
-const PLAIN_WEIGHT: f64 = 0.8;
+/// For a block that fewer passing runs enter than the one before it.
+const DEPARTURE_WEIGHT: f64 = 2.0;
+
+/// The distance to the failure counts the blocks that are first entered later. The very last ones only report the failure, so
+/// this much is added to all.
+const LEAST_DISTANCE: usize = 30;
+
+/// The distance of a sign whose time is unknown.
+const PLAIN_DISTANCE: usize = 500;
 
 /// The runs with one outcome.
 #[derive(Default)]
@@ -66,15 +74,21 @@ impl Comparison {
         let stack = || signs.iter().filter(|sign| matches!(sign, Sign::Panic(_)));
         let all = rules.chain(stack().take(1)).chain(ranked.iter().copied()).chain(stack());
         let (functions, others): (Vec<&Sign>, Vec<&Sign>) = all.partition(|sign| sign.function().is_some());
+        let sources =
+            source::lines_of(&functions.iter().filter_map(|sign| sign.address()).take(CANDIDATES).collect::<Vec<_>>());
+        let source_of = |sign: &Sign| sources.get(&sign.address()?);
         let mut named = BTreeSet::new();
         // A rule knows only the last part of its function's path.
-        let functions = functions
-            .into_iter()
-            .filter(|&sign| named.insert(sign.function().and_then(|path| path.rsplit("::").next())));
+        let functions = functions.into_iter().filter(|&sign| {
+            let path = source_of(sign).map(|source| source.function.as_str()).or_else(|| sign.function());
+            named.insert(path.and_then(|path| path.rsplit("::").next()))
+        });
         let suspects: Vec<&Sign> = functions.chain(others).take(SHOWN).collect();
 
-        let line =
-            |sign: &Sign| format!("{sign} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign));
+        let line = |sign: &Sign| {
+            let text = source_of(sign).map_or_else(|| sign.to_string(), ToString::to_string);
+            format!("{text} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign))
+        };
         let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
         lines.extend(suspects.iter().zip(1..).map(|(sign, rank)| format!("{rank}. {}", line(sign))));
         let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;
@@ -84,10 +98,22 @@ impl Comparison {
             (true, true) => lines.push("too few runs for a reliable ranking: a shrunk trace gets more".into()),
             (true, false) => lines.push("too few failing runs for a reliable ranking".into()),
             (false, true) => lines.push("too few passing runs for a reliable ranking".into()),
-            _ if !signs.iter().any(is_clear) => lines.push("nothing separates these runs clearly".into()),
+            _ if !suspects.iter().chain(&ranked).any(|sign| is_clear(sign)) => {
+                lines.push("nothing separates these runs clearly".into())
+            }
             _ => {}
         }
         lines
+    }
+
+    pub fn has_more_failures(&self) -> bool {
+        self.failing.count > self.passing.count
+    }
+
+    /// Whether a block can still become a suspect. To watch the others would only cost time.
+    pub fn is_candidate(&self, address: usize) -> bool {
+        let block = Sign::Block(address);
+        self.failing.showing(&block) > 0 && self.passing.showing(&block) < CLEARING_RUNS
     }
 
     fn contrast(&self, sign: &Sign) -> f64 {
@@ -97,17 +123,19 @@ impl Comparison {
     /// The signs that failing runs show more often than passing ones, the best first.
     fn ranked<'a>(&self, signs: &'a [Sign]) -> Vec<&'a Sign> {
         let score = |(place, sign): (usize, &'a Sign)| {
-            let lateness = (place + 1) as f64 / signs.len() as f64;
-            let of_code = |bytes: usize| lateness * (bytes.min(LARGE_BYTES) as f64 / LARGE_BYTES as f64).powf(0.2);
-            let weight = match sign {
-                Sign::Rule(_) | Sign::Panic(_) => return None,
-                Sign::Entry(function) => of_code(function.bytes),
-                Sign::Call { caller, .. } => CALL_WEIGHT * of_code(caller.bytes),
-                Sign::Probe { .. } | Sign::Fault(_) | Sign::LogLine(_) => PLAIN_WEIGHT,
+            let passes = self.passing.showing(sign);
+            let (distance, departs) = match sign {
+                Sign::Block(address) if self.is_candidate(*address) => {
+                    let departs = signs[..place].last().is_some_and(|before| self.passing.showing(before) > passes);
+                    (signs.len() - place + LEAST_DISTANCE, departs)
+                }
+                Sign::Rule(_) | Sign::Panic(_) | Sign::Block(_) => return None,
+                Sign::Probe { .. } | Sign::Fault(_) | Sign::LogLine(_) => (PLAIN_DISTANCE, false),
             };
+            let weight = (distance as f64).powf(-0.3) * if departs { DEPARTURE_WEIGHT } else { 1.0 };
             // Wrong code can run without harm, but no run fails without it. So a failing run that lacks a sign counts most.
-            let (share, contrast) = (self.failing.share(sign), self.contrast(sign));
-            (self.passing.count > 0 && contrast > 0.0).then(|| (share * share * contrast.sqrt() * weight, sign))
+            let separation = self.failing.share(sign).powi(2) / (passes + 1) as f64;
+            (self.passing.count > 0 && self.contrast(sign) > 0.0).then_some((separation * weight, sign))
         };
         let mut scored: Vec<(f64, &Sign)> = signs.iter().enumerate().filter_map(score).collect();
         scored.sort_by(|one, other| other.0.total_cmp(&one.0));
@@ -141,6 +169,16 @@ mod tests {
             "3. the fault \"some\" happens (5 failing, 2 passing)",
         ];
         assert_eq!(lines(&["all some rare `f`"; 5], &["all `f`", "all some", "all some", "all", "all"]), expected);
+    }
+
+    #[test]
+    fn the_block_that_leaves_the_passing_path_comes_before_its_consequences() {
+        let signs = [1, 2, 3, 4].map(Sign::Block);
+        let mut comparison = Comparison::default();
+        comparison.failing.add(signs.to_vec());
+        comparison.passing.add(vec![Sign::Block(1)]);
+        let ranked: Vec<usize> = comparison.ranked(&signs).into_iter().filter_map(Sign::address).collect();
+        assert_eq!(ranked, [2, 4, 3]);
     }
 
     #[test]

@@ -6,18 +6,12 @@ use std::fmt;
 use engine_base::check;
 use engine_base::probe::PROBES;
 
-use super::symbols::{self, Symbol};
+use super::symbols;
 use crate::branch::PLANTED;
 use crate::report::Report;
 
 /// How many characters of a line of a log count.
 const LINE: usize = 120;
-
-/// The first call of a function in a run.
-pub(super) struct Call {
-    pub function: &'static Symbol,
-    pub caller: Option<&'static Symbol>,
-}
 
 /// Something that a run shows, or does not show.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,24 +24,23 @@ pub(super) enum Sign {
         name: String,
         function: Option<&'static str>,
     },
-    /// A function has a symbol for each of its closures and type arguments.
-    Entry(&'static Symbol),
-    /// A function is the first one that calls another. That tells of a branch within it.
-    Call {
-        caller: &'static Symbol,
-        callee: &'static str,
-    },
+    /// The run enters the basic block at this address.
+    Block(usize),
     Fault(String),
     LogLine(String),
 }
 
 impl Sign {
+    pub fn address(&self) -> Option<usize> {
+        if let Self::Block(address) = self { Some(*address) } else { None }
+    }
+
     pub fn function(&self) -> Option<&str> {
         match self {
             Self::Rule(place) => place.split('`').nth(1),
             Self::Panic(function) => Some(function),
             Self::Probe { function, .. } => *function,
-            Self::Entry(symbol) | Self::Call { caller: symbol, .. } => Some(&symbol.path),
+            Self::Block(address) => symbols::containing(*address).map(|symbol| symbol.path.as_str()),
             Self::Fault(_) | Self::LogLine(_) => None,
         }
     }
@@ -61,9 +54,9 @@ impl fmt::Display for Sign {
             Self::Rule(place) => write!(f, "{place} breaks its rule"),
             Self::Panic(_) => write!(f, "{who} is on the stack of the panic"),
             Self::Probe { name, .. } => write!(f, "{who} passes the probe \"{name}\""),
-            Self::Entry(_) => write!(f, "{who} runs"),
-            Self::Call { callee, .. } => {
-                write!(f, "{who} calls {} first", callee.rsplit("::").next().unwrap_or_default())
+            Self::Block(address) => {
+                let is_first = symbols::containing(*address).is_some_and(|symbol| symbol.address == *address);
+                write!(f, "{who} {}", if is_first { "runs" } else { "takes a branch" })
             }
             Self::Fault(name) => write!(f, "the fault \"{name}\" happens"),
             Self::LogLine(line) => write!(f, "a program prints {line:?}"),
@@ -95,14 +88,4 @@ pub(super) fn of_log(log: &[String]) -> BTreeSet<Sign> {
         Sign::LogLine(words.join(" ").chars().take(LINE).collect())
     };
     log.iter().map(pattern).collect()
-}
-
-pub(super) fn of_calls(calls: Vec<Call>, is_tested: &dyn Fn(&str) -> bool) -> Vec<Sign> {
-    let mut signs = Vec::new();
-    for Call { function, caller } in calls {
-        signs.push(Sign::Entry(function));
-        let caller = caller.filter(|caller| is_tested(&caller.path) && caller.path != function.path);
-        signs.extend(caller.map(|caller| Sign::Call { caller, callee: &function.path }));
-    }
-    signs
 }

@@ -7,10 +7,10 @@ use std::sync::LazyLock;
 
 use engine_base::probe::Probe;
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Symbol {
     /// In the memory of this process.
     pub address: usize,
+    pub file_address: usize,
     pub bytes: usize,
     pub is_code: bool,
     /// See [`function_of`]. Empty if the compiler has merged several functions with equal code.
@@ -24,11 +24,14 @@ pub(super) static SYMBOLS: LazyLock<Vec<Symbol>> = LazyLock::new(|| read().unwra
 const BOILERPLATE: [&str; 7] =
     ["core::fmt::", "core::clone::", "core::cmp::", "core::default::", "core::convert::", "core::error::", "serde"];
 
+/// The path of the program that runs, also if a build has replaced its file.
+pub(super) fn program() -> String {
+    format!("/proc/{}/exe", std::process::id())
+}
+
 fn read() -> Option<Vec<Symbol>> {
-    // This is the program that runs, also if a build has replaced its file.
-    let program = format!("/proc/{}/exe", std::process::id());
     let options = ["--defined-only", "--demangle", "--print-size", "--numeric-sort"];
-    let output = Command::new("nm").args(options).arg(program).output().ok()?;
+    let output = Command::new("nm").args(options).arg(program()).output().ok()?;
     let mut symbols: Vec<Symbol> = String::from_utf8_lossy(&output.stdout).lines().filter_map(parse).collect();
     // The program is loaded at a random address, which one known symbol reveals.
     let known = symbols.iter().find(|symbol| !symbol.is_code && symbol.path == concat!(module_path!(), "::SYMBOLS"))?;
@@ -50,7 +53,7 @@ fn parse(line: &str) -> Option<Symbol> {
     let address = usize::from_str_radix(fields.next()?, 16).ok()?;
     let bytes = usize::from_str_radix(fields.next()?, 16).ok()?;
     let is_code = matches!(fields.next()?, "t" | "T");
-    Some(Symbol { address, bytes, is_code, path: function_of(fields.next()?) })
+    Some(Symbol { address, file_address: address, bytes, is_code, path: function_of(fields.next()?) })
 }
 
 pub(super) fn containing(address: usize) -> Option<&'static Symbol> {

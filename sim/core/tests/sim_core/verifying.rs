@@ -55,11 +55,11 @@ fn a_hang_tells_where_it_was_stopped() {
 
 #[test]
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#[ignore = "needs nm, and a build without inlining"]
-fn the_function_that_only_failing_runs_enter_is_a_suspect() {
+#[ignore = "needs binutils, and a build without inlining"]
+fn the_branch_that_only_failing_runs_take_is_a_suspect() {
     let place = with_lost_write();
     let shown = place.run("lost-write:2", "show t.json", 1);
-    assert!(shown.contains("`finding` in planted runs (33 failing, 0 passing)"), "{shown}");
+    assert!(shown.contains("`run` in planted takes a branch ("), "{shown}");
     let shown = place.run("read:2", "show t.json", 7);
     assert!(shown.contains("1. `run` in planted is on the stack of the panic"), "{shown}");
 }
