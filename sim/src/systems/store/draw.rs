@@ -20,9 +20,9 @@ use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::alone::{Engine, Overrides};
 use crate::systems::source::Source;
 
-/// How many operations take about 0.3 CPU seconds.
-const OPERATIONS: usize = 5_000;
-const EPISODE_OPERATIONS: usize = 250;
+/// How many operations take about 0.15 CPU seconds.
+const OPERATIONS: usize = 2_700;
+const EPISODE_OPERATIONS: usize = 150;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -53,7 +53,10 @@ fn episode(source: &Source, overrides: &Overrides, count: usize, is_first: bool)
     let random = &mut source.stream("store", 0);
     let keys: u16 = choose(random, &[8, 24, 48, 48, 96, 96, 96, 192, 192, 768]);
     let prefix = choose(random, &[0, 0, 0, 0, 6, 22, 22, 40, 58, 70]);
-    plan.options.key_set = Some(KeySet { seed: random.draw() as u32, count: keys, prefix });
+    // Keys that differ only behind the first page of their chains are costly to compare.
+    let longest = if keys <= 48 { 600 } else { 60 };
+    let infix = if prefix < 8 { choose(random, &[0, 0, 40, 40, 48, longest]) } else { 0 };
+    plan.options.key_set = Some(KeySet { seed: random.draw() as u32, count: keys, prefix, infix });
     plan.options.undoes_damage = true;
     plan.options.defers_writes = classes.contains(&Class::FullDisk) && chance(random, 300_000);
     // No store can tell two equal misdirected reads in a row from the truth. So these are aimed, one at a time.

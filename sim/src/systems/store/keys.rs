@@ -4,8 +4,8 @@
 //! and 255. They come in families, which are the groups of a hash index or the versions of one key.
 //!
 //! ```text
-//! first byte | shared prefix | word | GROUP_END | word and padding, or a version
-//! '------------------- family ------------------'
+//! first byte | shared prefix | word | GROUP_END | infix | word and padding, or a version
+//! '----------------------- family ----------------------'
 //! ```
 
 use std::collections::BTreeSet;
@@ -26,6 +26,9 @@ pub(super) struct KeySet {
     pub count: u16,
     /// How many bytes most keys share.
     pub prefix: u16,
+    /// How many more bytes the keys of a family share. They make the separators of a B+ tree long, and so the tree deep.
+    #[serde(default)]
+    pub infix: u16,
 }
 
 #[derive(Default)]
@@ -60,6 +63,7 @@ impl Keys {
             if self.group_size.is_some() && chance(random, 900_000) {
                 family.extend(GROUP_END);
             }
+            family.extend(repeat_n(b'i', set.infix.into()));
             for _ in 0..=below(random, self.group_size.map_or(8, NonZeroU16::get).into()) {
                 let word = word(random, 3);
                 let padding = below(random, self.padding as u64 + 1) as usize;

@@ -147,6 +147,8 @@ impl System for Store {
         }
         let prefix = scenario.options.key_set.map_or(0, |set| set.prefix);
         Invalid::unless_within("options.key_set.prefix", prefix.into(), 0, LONGEST_PADDING)?;
+        let infix = scenario.options.key_set.map_or(0, |set| set.infix);
+        Invalid::unless_within("options.key_set.infix", infix.into(), 0, LONGEST_PADDING)?;
         Invalid::unless_within("options.key_padding", scenario.options.key_padding.into(), 0, LONGEST_PADDING)
     }
 

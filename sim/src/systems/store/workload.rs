@@ -14,6 +14,8 @@ enum Kind {
     ApplyDuringFlush,
     DeleteRange,
     Load,
+    /// Shrinks to the end, unless the phase is slow.
+    Vacuum,
     Flush,
     SlowFlush,
     Compact,
@@ -25,6 +27,18 @@ enum Kind {
     Check,
     Read,
     HoldBlock,
+}
+
+impl Kind {
+    /// Pages are freed, joined and moved only if a store is filled, thinned out and shrunk in this order.
+    fn sequel(self) -> Option<Self> {
+        match self {
+            Self::Load => Some(Self::DeleteRange),
+            Self::DeleteRange => Some(Self::Vacuum),
+            Self::Vacuum => Some(Self::Load),
+            _ => None,
+        }
+    }
 }
 
 const FIXED: [(Kind, usize); 2] = [(Kind::Apply, 44), (Kind::Read, 8)];
@@ -85,11 +99,13 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
     let mut phase = Phase::draw(random, keys);
     // An empty store has nothing to delete.
     phase.deletions_ppm = 100_000;
-    let operation = |index| {
-        if chance(random, MILLION / 30) {
+    let mut next = Some(Kind::Load);
+    let operation = |_| {
+        if chance(random, MILLION / 25) {
             phase = Phase::draw(random, keys);
         }
-        let kind = if index == 0 { Kind::Load } else { phase.kinds.choose(random) };
+        let kind = next.unwrap_or_else(|| phase.kinds.choose(random));
+next = kind.sequel().filter(|_| chance(random, 400_000));
         phase.operation(random, kind)
     };
     (0..count).map(operation).collect()
@@ -124,13 +140,13 @@ impl Phase {
             Kind::DeleteRange => {
                 let first = if chance(random, 500_000) { self.first_key as u16 } else { self.key(random) };
                 let keys = (first..(self.first_key + self.keys) as u16).take(1_024);
-                let kept_ppm = choose(random, &[0, 60_000, 150_000, 300_000]);
+                let kept_ppm = choose(random, &[0, 0, 60_000, 150_000, 300_000]);
                 Operation::Apply(
                     keys.filter(|_| !chance(random, kept_ppm)).map(|key| Write { key, value: None }).collect(),
                 )
             }
             Kind::Load => {
-                let last = self.key(random);
+                let last = self.key(random).max(self.key(random));
                 let count = 1 + below(random, LOAD_BYTES / (self.longest_value + 50)) as usize;
                 let keys = (self.first_key as u16..=last).rev().take(count);
                 Operation::Apply(keys.map(|key| Write { key, value: Some(self.value(random)) }).collect())
@@ -138,10 +154,11 @@ impl Phase {
             Kind::Flush => Operation::Flush,
             Kind::SlowFlush => Operation::SlowFlush,
             Kind::Compact => Operation::Compact,
-            Kind::Shrink | Kind::Settle if self.is_slow => Operation::Shrink { steps: choose(random, &[1, 2]) },
+            Kind::Shrink | Kind::Vacuum | Kind::Settle if self.is_slow => Operation::Shrink { steps: choose(random, &[1, 2]) },
             Kind::Checkpoint if self.is_slow => Operation::Checkpoint { steps: 1 },
             Kind::Shrink => Operation::Shrink { steps: choose(random, &[1, 1, 2, 3, 6, 12, 24, 48]) },
             Kind::Checkpoint => Operation::Checkpoint { steps: choose(random, &[1, 1, 2, 8]) },
+            Kind::Vacuum => Operation::Shrink { steps: u8::MAX },
             Kind::Close => Operation::Close,
             Kind::Settle => Operation::Settle,
             Kind::ReadTogether => Operation::ReadTogether((0..3).map(|_| self.read(random)).collect()),
