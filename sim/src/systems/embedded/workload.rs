@@ -34,7 +34,7 @@ pub(super) struct Workload {
 
 /// Items are unloaded in each phase, because the time of an audit grows with their number.
 const FIXED: [(Kind, usize); 4] =
-    [(Kind::Trial, 10), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
+    [(Kind::Trial, 16), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
 
 const VARIED: [(Kind, usize); 12] = [
     (Kind::Transfer, 6),

@@ -105,7 +105,7 @@ pub(super) fn draw(random: &mut impl Draw, count: usize, keys: u64) -> Vec<Opera
             phase = Phase::draw(random, keys);
         }
         let kind = next.unwrap_or_else(|| phase.kinds.choose(random));
-next = kind.sequel().filter(|_| chance(random, 400_000));
+        next = kind.sequel().filter(|_| chance(random, 400_000));
         phase.operation(random, kind)
     };
     (0..count).map(operation).collect()
@@ -154,7 +154,9 @@ impl Phase {
             Kind::Flush => Operation::Flush,
             Kind::SlowFlush => Operation::SlowFlush,
             Kind::Compact => Operation::Compact,
-            Kind::Shrink | Kind::Vacuum | Kind::Settle if self.is_slow => Operation::Shrink { steps: choose(random, &[1, 2]) },
+            Kind::Shrink | Kind::Vacuum | Kind::Settle if self.is_slow => {
+                Operation::Shrink { steps: choose(random, &[1, 2]) }
+            }
             Kind::Checkpoint if self.is_slow => Operation::Checkpoint { steps: 1 },
             Kind::Shrink => Operation::Shrink { steps: choose(random, &[1, 1, 2, 3, 6, 12, 24, 48]) },
             Kind::Checkpoint => Operation::Checkpoint { steps: choose(random, &[1, 1, 2, 8]) },

@@ -55,6 +55,7 @@ impl Trial {
                 return self.restart();
             }
             if !has_more {
+                self.store.write().storage_mut().threaten(&mut self.dice);
                 if self.change(|store| store.finish_large(&commit, writes.time(store.applied() + 1)))?.is_some() {
                     self.history.commit(writes);
                 }
@@ -67,6 +68,7 @@ impl Trial {
     fn stage(&mut self, txn: Txn, footprint: &Footprint) -> Result<()> {
         let id = StageId(self.dice.draw());
         let mut outgoing = Outgoing::new(id, txn);
+        self.store.write().storage_mut().threaten(&mut self.dice);
         let mut parts = VecDeque::new();
         while let Some(part) = self.store.write().next_part(&mut outgoing, choose(&mut self.dice, &[1, 15, 60, 200]))? {
             parts.push_back(part);

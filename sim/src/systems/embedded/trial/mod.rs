@@ -50,6 +50,8 @@ enum Step {
     Access(Access),
     Statement,
     Commit,
+    /// Makes stages overlap.
+    CommitAll,
     /// A new transaction writes and commits at once.
     CommitShort,
     Abort,
@@ -74,7 +76,8 @@ impl Step {
 
 const FIXED: [(Step, usize); 3] =
     [(Step::Access(Access::Write), 14), (Step::Access(Access::Spill), 5), (Step::Commit, 5)];
-const FIXED_ON_NODE: [(Step, usize); 3] = [(Step::ContinueStage, 24), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
+const FIXED_ON_NODE: [(Step, usize); 4] =
+    [(Step::CommitAll, 2), (Step::ContinueStage, 20), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
 const VARIED: [(Step, usize); 17] = [
     (Step::Statement, 3),
     (Step::Access(Access::Spill), 6),
@@ -84,7 +87,7 @@ const VARIED: [(Step, usize); 17] = [
     (Step::Access(Access::Advance), 3),
     (Step::Access(Access::Retire), 1),
     (Step::Commit, 3),
-    (Step::CommitShort, 3),
+    (Step::CommitShort, 4),
     (Step::Abort, 1),
     (Step::MoveWatermark, 5),
     (Step::Collect, 6),
@@ -108,6 +111,8 @@ struct Trial {
     history: History,
     /// Each session has the keys that it writes, and may have a transaction.
     sessions: Vec<(Vec<usize>, Option<Running>)>,
+    /// A transaction that has spilled into an earlier store.
+    displaced: Option<Txn>,
     staged: Vec<Staged>,
     applied_parts: Vec<Part>,
     copy: Option<(Export, Store)>,
@@ -144,7 +149,7 @@ fn unless_full<T>(result: Result<T, mvcc::Error>) -> Result<Option<T>> {
 impl Trial {
     fn draw(mut dice: Dice) -> Result<Self> {
         let host = choose(&mut dice, &[Host::Embedded, Host::Node]);
-        let fixed = if host == Host::Node { [FIXED, FIXED_ON_NODE].concat() } else { FIXED.to_vec() };
+        let fixed = if host == Host::Node { [&FIXED[..], &FIXED_ON_NODE[..]].concat() } else { FIXED.to_vec() };
         let steps = Swarm::draw(&mut dice, &fixed, &VARIED);
         let mut sessions = Vec::new();
         for _ in 0..=below(&mut dice, 3) {
@@ -159,6 +164,7 @@ impl Trial {
             statement_snapshot: None,
             history: History::new(),
             sessions,
+            displaced: None,
             staged: Vec::new(),
             applied_parts: Vec::new(),
             copy: None,
@@ -195,12 +201,23 @@ impl Trial {
             }
             Step::Statement => return self.run_statement(session),
             Step::Commit => running.take().map_or(Ok(()), |running| self.commit(running))?,
+            Step::CommitAll => {
+                for session in 0..self.sessions.len() {
+                    let running = self.sessions[session].1.take().filter(|_| !self.history.has_retired());
+                    running.map_or(Ok(()), |running| self.commit(running))?;
+                }
+            }
             Step::CommitShort => {
                 let mut short = Running::begin(dice, applied);
-                short.access(Access::Write, &[draw_ranks(dice).start], dice, &mut store.write(), history)?;
+                let choices = [draw_ranks(dice).start, choose(dice, keys)];
+                let rank = choose(dice, &choices);
+                short.access(Access::Write, &[rank], dice, &mut store.write(), history)?;
                 self.commit(short)?;
             }
-            Step::Abort => *running = None,
+            Step::Abort => {
+                *running = None;
+                self.check_displaced()?;
+            }
             Step::ContinueStage => self.continue_stage(false)?,
             Step::AbandonStage => self.continue_stage(true)?,
             Step::RepeatPart => {
@@ -235,8 +252,10 @@ impl Trial {
     fn replace_store(&mut self, store: Store) {
         self.store = Rc::new(Latch::new(store));
         self.copy = None;
-        for (_, running) in &mut self.sessions {
-            *running = None;
+        for Running { txn, .. } in self.sessions.iter_mut().filter_map(|(_, running)| running.take()) {
+            if txn.spill_id().is_some() {
+                self.displaced = Some(txn);
+            }
         }
     }
 

@@ -1,7 +1,7 @@
 //! What replicas do in steps while the store changes: they copy it, and compute checksums to compare.
 
-use anyhow::{Context as _, Result};
-use engine::mvcc::{Checksum, ChecksumScan, Isolation, Read, Txn, Version, View};
+use anyhow::{Context as _, Result, ensure};
+use engine::mvcc::{Checksum, ChecksumScan, Error, Isolation, Outgoing, Read, StageId, Txn, Version, View};
 use sim_core::machine::scaled;
 
 use super::model::{check_read, compare, draw_ranks, key};
@@ -40,6 +40,16 @@ impl Trial {
             let view = View::new(&copy, &mut txn);
             check_read(&mut self.dice, &view, self.history.readable(at), Read::Data, self.history.at(at))?;
             self.history.check_times(&mut self.dice, &copy)?;
+        }
+        Ok(())
+    }
+
+    /// Its spilled writes are gone, and another transaction may have their key space by now.
+    pub fn check_displaced(&mut self) -> Result<()> {
+        let Some(mut txn) = self.displaced.clone() else { return Ok(()) };
+        let mut store = self.store.write();
+        for result in [store.spill(&mut txn), store.next_part(&mut Outgoing::new(StageId(0), txn), 1).map(drop)] {
+            ensure!(matches!(result, Err(Error::SnapshotTooOld { .. })), "a spill outlives its store: {result:?}");
         }
         Ok(())
     }

@@ -50,7 +50,10 @@ impl Running {
             }
             Access::Retire => self.write(store, RETIREMENT, None)?,
             Access::Read => self.read(dice, store, history, Read::Constraint)?,
-            Access::Spill => _ = unless_full(store.spill(&mut self.txn))?,
+            Access::Spill => {
+                store.storage_mut().threaten(dice);
+                unless_full(store.spill(&mut self.txn))?;
+            }
             Access::RollBack if !self.savepoints.is_empty() => {
                 let place = below(dice, self.savepoints.len() as u64) as usize;
                 let (savepoint, _, writes) = self.savepoints[place];

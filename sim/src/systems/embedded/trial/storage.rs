@@ -5,6 +5,8 @@ use std::ops::Range;
 use engine::disk::{self, ErrorKind};
 use engine::storage::{Batch, Block, Entry, Error, KeyRange, Lent, Memory, Packed, Pair, Status, Storage};
 
+use crate::hardware::draw::{Dice, below};
+
 #[derive(Clone, Default)]
 pub struct Refusing {
     memory: Memory,
@@ -13,6 +15,13 @@ pub struct Refusing {
 }
 
 impl Refusing {
+    /// Now and then refuses one of the next three batches. This aims at steps that are too rare for a fault to meet by chance.
+    pub fn threaten(&mut self, dice: &mut Dice) {
+        if below(dice, 4) == 0 {
+            self.refuse(below(dice, 3), 1);
+        }
+    }
+
     /// Takes `after` more batches, and then refuses `count` of them.
     pub fn refuse(&mut self, after: u64, count: u64) {
         let first = self.batches + 1 + after;
