@@ -73,7 +73,7 @@ impl Topic {
         (Self::Migrations, 0),
         (Self::Monitoring, 1),
         (Self::Notifications, 1),
-        (Self::Operators, 0),
+        (Self::Operators, 10),
         (Self::Policies, 2),
         (Self::Prepared, 1),
         (Self::Privileges, 2),

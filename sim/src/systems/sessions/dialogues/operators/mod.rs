@@ -1,7 +1,7 @@
 //! One or two operators of the executor at a time, whose whole output is compared with that of a second database.
 //!
 //! The *subject* has values at the boundaries of their type, indexes, workers and temporary files. It runs each query with
-//! several plans, and each plan with several sizes of batches and memory. The *reference* has none of that, and neither
+//! several sizes of batches and memory, and each join by all methods. The *reference* has none of that, and neither
 //! optimizer nor bytecode. In place of each value it holds the value's rank, a small integer. Where all plans would share a
 //! shortcut, such as a sliding frame, the reference gets the operator's definition in simpler SQL.
 //!
@@ -26,9 +26,7 @@ use super::direct::{Knobs, compare, require};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::Scene;
 
-const QUERIES_PER_STEP: usize = 12;
-const PLANS_PER_QUERY: usize = 2;
-const RUNS_PER_PLAN: usize = 2;
+const QUERIES_PER_STEP: usize = 14;
 
 const UNLIMITED: usize = 1 << 30;
 
@@ -65,6 +63,7 @@ const SUBJECT_KNOBS: [(&str, &[usize]); 18] = [
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
+    Join,
     Unordered,
     Ordered,
     /// The subject runs it for each of several outer rows, and the reference as a statement for each.
@@ -76,10 +75,20 @@ enum Kind {
 impl Kind {
     fn rule(self) -> &'static str {
         match self {
+            Self::Join => "join",
             Self::Unordered => "unordered",
             Self::Rescanned => "operator",
             Self::Ordered => "ordered",
             Self::Calculation => "calculation",
+        }
+    }
+
+    /// The rule for the settings of each plan, and how often the plan runs.
+    fn plans(self) -> &'static [(&'static str, usize)] {
+        match self {
+            Self::Join => &[("hash_joins", 3), ("merge_joins", 2), ("nested_loops", 1)],
+            Self::Unordered | Self::Ordered => &[("planner", 3)],
+            Self::Rescanned | Self::Calculation => &[("planner", 2)],
         }
     }
 
@@ -128,6 +137,7 @@ impl<'s> Comparison<'s> {
         (0..QUERIES_PER_STEP).try_for_each(|_| match self.scene.below(10) {
             0 => self.try_query(Kind::Rescanned),
             1 | 2 => self.try_query(Kind::Ordered),
+            3..6 => self.try_query(Kind::Join),
             _ => self.try_query(Kind::Unordered),
         })
     }
@@ -159,11 +169,9 @@ impl<'s> Comparison<'s> {
         require(self.scene, is_legal, "only calculations fail", &pair.reference)?;
         let query = self.subject.prepare(sql)?;
         let what = format!("the answer to {}", query.sql);
-        for _ in 0..PLANS_PER_QUERY {
-            if kind != Kind::Calculation {
-                self.set_up("planner")?;
-            }
-            for _ in 0..RUNS_PER_PLAN {
+        for &(settings, runs) in kind.plans() {
+            self.set_up(settings)?;
+            for _ in 0..runs {
                 let _knobs = Knobs::draw(self.scene, &SUBJECT_KNOBS);
                 let found = kind.normalized(self.subject.ask(&query, first)?);
                 compare(self.scene, &what, &found, &expected)?;

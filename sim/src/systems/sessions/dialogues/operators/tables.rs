@@ -11,6 +11,9 @@ use crate::systems::sessions::scene::Scene;
 /// The columns `n` and `m`, and the argument of a query, are less than this.
 pub const SMALL_NUMBERS: usize = 6;
 
+/// `n`, `m`, and the ranks of `a`, `b` and `c`.
+type Row = [Option<usize>; 5];
+
 impl Comparison<'_> {
     pub(super) fn create_relations(&mut self) -> Result<(), Wrong> {
         let scale = Scale::draw(self.scene);
@@ -19,10 +22,17 @@ impl Comparison<'_> {
         let mut sizes: [usize; 2] =
             self.scene.choose(&[[10, 10], [20, 20], [24, 10], [32, 32], [48, 16], [100, 6], [20, 1]]);
         sizes.swap(0, self.scene.below(2));
-        for ((name, datatype), most) in ["t", "u"].into_iter().zip(types).zip(sizes) {
-            let count = most - self.scene.below(most / 3 + 2);
-            self.create_relation(name, datatype, &scale, count)?;
+        let [left, mut right] = sizes.map(|most| rows(self.scene, most, scale.ranks.len()));
+        if !left.is_empty() && !self.scene.one_in(3) {
+            // Independent rows seldom agree in several columns.
+            for row in right.iter_mut().step_by(1 + self.scene.below(2)) {
+                let kept = self.scene.below(row.len());
+                let own = std::mem::replace(row, self.scene.choose(&left));
+                row[kept] = own[kept];
+            }
         }
+        self.create_relation("t", types[0], &scale, &left)?;
+        self.create_relation("u", types[1], &scale, &right)?;
         self.set_up("create_keys")
     }
 
@@ -40,20 +50,18 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    fn create_relation(&mut self, name: &str, datatype: &str, scale: &Scale, count: usize) -> Result<(), Wrong> {
+    fn create_relation(&mut self, name: &str, datatype: &str, scale: &Scale, rows: &[Row]) -> Result<(), Wrong> {
         self.grammar.0.insert("table", vec![name.to_owned()]);
         self.grammar.0.insert("type", vec![format!("«{datatype}¦bigint»")]);
         self.set_up("before_rows")?;
         let insert = self.grammar.draw(self.scene, "insert_row");
         let insert_values = self.subject.prepare(insert.subject)?;
         let insert_ranks = self.reference.prepare(insert.reference)?;
-        let small = [(); 2].map(|()| column(self.scene, count, SMALL_NUMBERS));
-        let ranked = [(); 3].map(|()| column(self.scene, count, scale.ranks.len()));
         let integer = |number: Option<usize>| number.map_or(Value::Null, |number| Value::Integer(number as i64));
-        for id in 0..count {
-            let mut values = [Some(id), small[0][id], small[1][id]].map(integer).to_vec();
+        for (id, row) in rows.iter().enumerate() {
+            let mut values = [Some(id), row[0], row[1]].map(integer).to_vec();
             let mut ranks = values.clone();
-            for rank in ranked.iter().map(|column| column[id]) {
+            for &rank in &row[2..] {
                 let text = rank.map(|rank| scale.ranks[rank][self.scene.below(scale.ranks[rank].len())].as_str());
                 values.push(text.map_or(Value::Null, Value::from));
                 ranks.push(integer(rank));
@@ -64,6 +72,12 @@ impl Comparison<'_> {
         }
         self.set_up("after_rows")
     }
+}
+
+fn rows(scene: &mut Scene, most: usize, ranks: usize) -> Vec<Row> {
+    let count = most - scene.below(most / 3 + 2);
+    let columns = [SMALL_NUMBERS, SMALL_NUMBERS, ranks, ranks, ranks].map(|bound| column(scene, count, bound));
+    (0..count).map(|row| columns.each_ref().map(|column| column[row])).collect()
 }
 
 /// Numbers below `bound`: few, many or all different; in order or not; without NULLs, with some, or with a run of them.
@@ -81,7 +95,7 @@ fn column(scene: &mut Scene, count: usize, bound: usize) -> Vec<Option<usize>> {
     match scene.below(10) {
         0 => numbers[..count / 3].fill(None),
         1 => numbers[count - count / 3..].fill(None),
-        2..6 => (0..count.div_ceil(scene.choose(&[3, 6, 20]))).for_each(|_| numbers[scene.below(count)] = None),
+        2..7 => (0..count.div_ceil(scene.choose(&[3, 5, 12]))).for_each(|_| numbers[scene.below(count)] = None),
         _ => {}
     }
     numbers
