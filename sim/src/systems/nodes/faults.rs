@@ -139,7 +139,7 @@ impl Fault {
 
 /// Draws the faults of an episode. They are of few kinds, so that each comes several times.
 pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
-    let mut steps = Vec::new();
+    let mut steps: Vec<Step> = Vec::new();
     if allowed.is_empty() {
         return steps;
     }
@@ -153,6 +153,10 @@ pub fn draw(allowed: &[Fault], random: &mut impl Draw) -> Vec<Step> {
     let faults: Vec<Fault> = (0..2 + below(random, 4)).map(|_| choose(random, &weighted)).collect();
     for _ in 0..2 + below(random, 20) {
         let step = Step::draw(choose(random, &faults), random);
+        // The wait for these targets is often in vain, and so takes the place of the pause.
+        if let (Aim::Behind | Aim::Waiting, Some(previous)) = (step.aim, steps.last_mut()) {
+            previous.pause_rounds %= 4;
+        }
         if matches!(step.fault, Fault::Members | Fault::Wipe)
             && allowed.contains(&Fault::Partition)
             && chance(random, 400_000)

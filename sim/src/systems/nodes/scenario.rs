@@ -145,14 +145,14 @@ impl Episode {
         let ending = Ending::draw(overrides, stages_rows, random);
         let mut steps = faults::draw(&Fault::allowed(overrides), random);
         // Faults cost less between few operations, and a lull shows the waits that only traffic would end.
-        let operations = choose(random, &[None, Some(2), Some(4), Some(8)]);
+        let operations = choose(random, &[None, Some(1), Some(2), Some(4), Some(6)]);
         for step in &mut steps {
             step.operations = operations;
         }
         if ending == Ending::OutageOf(Aim::Uploading) {
             steps.push(Step::ABSENCE);
         }
-        let closing_operations = choose(random, &[None, Some(4), Some(12), Some(24)]);
+        let closing_operations = choose(random, &[None, Some(4), Some(4), Some(8), Some(16)]);
         let pause_rounds = NonZeroU8::MIN.saturating_add(choose(random, &[1, 6, 15, 40]));
         Self { actions, pause_rounds, steps, ending, closing_operations }
     }

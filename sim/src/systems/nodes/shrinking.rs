@@ -14,10 +14,11 @@ use super::scenario::{Quota, Scenario};
 const OTHER_SEEDS: usize = 24;
 
 pub fn shrink(shrinker: &mut Shrinker<'_, Nodes>) {
-    remove_episodes(shrinker);
     if !shrinker.collects_neighbours() {
+        cut_end(shrinker);
+        remove_episodes(shrinker);
         keep_one_episode(shrinker);
-        shrinker.repeat(&[simplify_endings, cap_operations, thin]);
+        shrinker.repeat(&[cut_end, simplify_endings, cap_operations, thin]);
     }
     for seeds in [0, OTHER_SEEDS] {
         shrinker.try_other_seeds(seeds);
@@ -31,6 +32,23 @@ pub fn shrink(shrinker: &mut Shrinker<'_, Nodes>) {
     );
 }
 
+/// Bisects for the steps after the failure. They change nothing, but each candidate that passes would play them.
+fn cut_end(shrinker: &mut Shrinker<'_, Nodes>) {
+    let steps = shrinker.best().steps();
+    let (mut too_few, mut enough) = (0, steps.len());
+    while too_few + 1 < enough {
+        let count = usize::midpoint(too_few, enough);
+        let (last_episode, _) = steps[count - 1];
+        let mut candidate = shrinker.best().with_steps(steps[..count].to_vec());
+        candidate.episodes.truncate(last_episode + 1);
+        if shrinker.adopt(vec![candidate]) {
+            enough = count;
+        } else {
+            too_few = count;
+        }
+    }
+}
+
 fn remove_episodes(shrinker: &mut Shrinker<'_, Nodes>) {
     shrinker
         .reduce(|scenario| scenario.episodes.clone(), |scenario, episodes| Scenario { episodes, ..scenario.clone() });
@@ -40,7 +58,7 @@ fn remove_episodes(shrinker: &mut Shrinker<'_, Nodes>) {
 fn keep_one_episode(shrinker: &mut Shrinker<'_, Nodes>) {
     if let [_, .., last] = &shrinker.best().episodes[..] {
         let candidate = Scenario { episodes: vec![last.clone()], ..shrinker.best().clone() };
-        shrinker.adopt(with_other_seeds::<Nodes>(&[candidate], 2 * OTHER_SEEDS));
+        shrinker.adopt(with_other_seeds::<Nodes>(&[candidate.capped(3), candidate], 2 * OTHER_SEEDS));
     }
 }
 
@@ -53,8 +71,7 @@ fn simplify_endings(shrinker: &mut Shrinker<'_, Nodes>) {
 /// Gives all quotas the lowest bound with which the failure stays.
 fn cap_operations(shrinker: &mut Shrinker<'_, Nodes>) {
     for most in [0, 1, 3, 8, 24, u8::MAX] {
-        let mut candidate = shrinker.best().clone();
-        candidate.quotas().for_each(|quota| *quota = Some(quota.map_or(most, |count| count.min(most))));
+        let candidate = shrinker.best().capped(most);
         if candidate == *shrinker.best() || shrinker.adopt(with_other_seeds::<Nodes>(&[candidate], OTHER_SEEDS / 2)) {
             return;
         }
@@ -81,6 +98,12 @@ impl Scenario {
         })
     }
 
+    fn capped(&self, most: u8) -> Self {
+        let mut scenario = self.clone();
+        scenario.quotas().for_each(|quota| *quota = Some(quota.map_or(most, |count| count.min(most))));
+        scenario
+    }
+
     /// The index of each limited quota, once for each operation that it allows.
     fn operations(&self) -> Vec<usize> {
         let mut scenario = self.clone();
@@ -97,5 +120,26 @@ impl Scenario {
             *quotas[index].get_or_insert(0) += 1;
         }
         scenario
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sim_core::{Purpose, System};
+
+    use super::Nodes;
+    use crate::systems::Overrides;
+
+    #[test]
+    fn a_run_counts_its_setup_and_no_more_operations_than_its_quotas_allow() {
+        let mut scenario = Nodes::draw(1, &Overrides::default()).capped(0).with_steps(Vec::new());
+        scenario.episodes.truncate(1);
+        let episode = &mut scenario.episodes[0];
+        episode.actions.truncate(1);
+        episode.pause_rounds = std::num::NonZeroU8::MIN;
+        episode.ending = super::Ending::Recovery;
+        let report = Nodes::play(&scenario.with_operations(vec![0; 3]), Purpose::Verdict).report;
+        assert!(report.outcome.is_pass());
+        assert_eq!(report.counts.ok + report.counts.failed + report.counts.unknown, 4);
     }
 }
