@@ -77,10 +77,10 @@ pub fn draw_cursor(scene: &mut Scene, mix: &Mix, session: &Session) -> Request {
             is_binary: scene.one_in(5),
         };
         CursorCommand::Declare(name, query, options)
-    } else if scene.one_in(4) {
+    } else if scene.one_in(8) {
         CursorCommand::Close((!scene.one_in(4)).then_some(name))
     } else {
-        let (count, any) = (scene.choose(&[1, 1, 2, 3, ALL]), scene.below(11) as i32 - 4);
+        let (count, any) = (scene.choose(&[0, 1, 1, 1, 2, 3, ALL]), scene.below(11) as i32 - 4);
         let forward = Motion::Rows(count);
         let motion =
             scene.choose(&[forward, forward, Motion::Rows(-count), Motion::Absolute(any), Motion::Relative(any)]);
@@ -317,8 +317,9 @@ impl Model {
             Motion::Absolute(row) => keys.count_ones() as i32 + 1 + row,
         };
         if !options.scrolls {
-            assume(target != start)?;
-            require(target > start && !matches!(motion, Motion::Absolute(..0)), WRONG_STATE)?;
+            // Whether it can stay on a row depends on whether it must send that again.
+            assume(target != start || start == 0 && statement.query.verb == Verb::Select)?;
+            require(target >= start && !matches!(motion, Motion::Absolute(..0)), WRONG_STATE)?;
         }
         if statement.query.verb == Verb::FailLate {
             require(target < ALL, DIVISION_BY_ZERO)?;
@@ -335,8 +336,8 @@ impl Model {
         }
         *position = target.clamp(0, keys.count_ones() as i32 + 1);
         let selected = match motion {
-            Motion::Rows(0..) => start + 1..target + 1,
-            Motion::Rows(_) => target..start,
+            Motion::Rows(1..) => start + 1..target + 1,
+            Motion::Rows(..0) => target..start,
             _ => target..target + 1,
         };
         let mut found: Vec<u32> =

@@ -76,6 +76,19 @@ const FEATURES: [(Feature, usize, usize); 25] = [
     (Feature::Cancels, 6, 0),
     (Feature::Reconnects, 8, 0),
 ];
+/// Features that change the same state.
+const THEMES: [&[Feature]; 10] = [
+    &[Feature::Cursors],
+    &[Feature::Cursors, Feature::Rows],
+    &[Feature::Cursors, Feature::Portals, Feature::Savepoints, Feature::LateErrors],
+    &[Feature::Portals, Feature::Transactions, Feature::LateErrors],
+    &[Feature::Prepared, Feature::Portals, Feature::Columns, Feature::TemporaryTables],
+    &[Feature::Settings, Feature::Roles, Feature::Routines],
+    &[Feature::Settings, Feature::Modes, Feature::Transactions, Feature::Past],
+    &[Feature::Notifications, Feature::Transactions, Feature::Savepoints],
+    &[Feature::AdvisoryLocks, Feature::Savepoints, Feature::Sequences],
+    &[Feature::Copy, Feature::Constraints, Feature::Cancels],
+];
 /// After so many requests that the model has refused, the client rolls back.
 const ATTEMPTS: usize = 12;
 
@@ -88,10 +101,12 @@ pub enum Shape {
     Nested,
     /// Half as many features, in long batches without BEGIN.
     Implicit,
+    /// Mostly one of the [`THEMES`], with few errors and commits, so that its state grows old.
+    Deep,
 }
 
 impl Shape {
-    pub const CYCLE: [Self; 6] = [Self::Broad, Self::Broad, Self::Nested, Self::Implicit, Self::Nested, Self::Nested];
+    pub const CYCLE: [Self; 7] = [Self::Broad, Self::Deep, Self::Nested, Self::Implicit, Self::Deep, Self::Nested, Self::Nested];
 
     /// Adapts the odds and the weight of a feature. `None` leaves it out.
     fn adapt(self, feature: Feature, odds: usize, weight: usize) -> Option<(usize, usize)> {
@@ -120,13 +135,17 @@ pub struct Mix {
     longest_batch: usize,
     /// One of so many requests that will fail is sent.
     error_odds: usize,
+    /// One of so many queries locks its rows.
+    pub lock_odds: usize,
 }
 
 impl Mix {
     pub fn draw(scene: &mut Scene, focus: Option<Feature>, shape: Shape) -> Self {
         let (mut features, mut weighted) = (Vec::new(), Vec::new());
+        let theme: &[Feature] = if shape == Shape::Deep { scene.choose(&THEMES) } else { &[] };
         for (feature, odds, weight) in FEATURES {
             let Some((odds, weight)) = shape.adapt(feature, odds, weight) else { continue };
+            let (odds, weight) = if theme.contains(&feature) { (1, 4 * weight) } else { (odds, weight) };
             if scene.one_in(odds) || focus == Some(feature) {
                 features.push(feature);
                 weighted.extend(std::iter::repeat_n(feature, weight * (1 + scene.below(2))));
@@ -143,7 +162,8 @@ impl Mix {
             ],
             interleaves: scene.one_in(3),
             longest_batch: if shape == Shape::Implicit { 6 } else { scene.choose(&[1, 3, 6]) },
-            error_odds: scene.choose(&[2, 5, 12]),
+            error_odds: if shape == Shape::Deep { 12 } else { scene.choose(&[2, 5, 12]) },
+lock_odds: scene.choose(&[2, 8, 8]),
         }
     }
 
@@ -199,6 +219,7 @@ impl Mix {
         let has_begun = session.transaction.block == Block::Explicit;
         let statement = match scene.choose(&self.weighted) {
             _ if has_begun && self.shape == Shape::Implicit => Statement::Control(Control::Commit),
+            _ if !has_begun && self.shape == Shape::Deep && scene.one_in(4) => Statement::Control(Control::Begin(Modes::default())),
             Feature::Cursors => return cursors::draw_cursor(scene, self, session),
             Feature::Portals => return cursors::draw_portal(scene, self, session),
             Feature::Prepared => return prepared::draw(scene, self, session),
@@ -223,6 +244,7 @@ impl Mix {
             Feature::Notifications => Statement::Signal(Signal::draw(scene)),
             Feature::AdvisoryLocks => Statement::Advisory(Advisory::draw(scene)),
             Feature::Sequences if scene.one_in(2) => Statement::NextValue,
+            Feature::Sequences if scene.one_in(3) => Statement::SetValue(1 + scene.below(40)),
             Feature::Sequences => Statement::CurrentValue,
             Feature::Routines => Statement::Routine(Routine::draw(scene, self, session)),
             Feature::Constraints => Statement::Deferred(Deferred::draw(scene, session.slot)),

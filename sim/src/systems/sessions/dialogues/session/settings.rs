@@ -155,10 +155,10 @@ impl Setting {
     pub fn draw(scene: &mut Scene, mix: &Mix) -> Self {
         match scene.below(16) {
             0 => Self::SetInvalid,
-            1 => Self::ResetAll,
-            2 | 3 => Self::Reset(scene.choose(&mix.settings)),
-            4 => Self::ShowStyles,
-            5..9 => Self::Show(mix.settings),
+            1 | 2 => Self::ResetAll,
+            3 | 4 => Self::Reset(scene.choose(&mix.settings)),
+            5 => Self::ShowStyles,
+            6..9 => Self::Show(mix.settings),
             kind => Self::draw_set(scene, mix, kind < 11),
         }
     }

@@ -22,6 +22,7 @@ pub enum Statement {
     Deferred(Deferred),
     Routine(Routine),
     NextValue,
+    SetValue(usize),
     CurrentValue,
     /// Writes the row that the observer will write next.
     Contend,
@@ -43,6 +44,7 @@ impl Statement {
             Self::Deferred(deferred) => deferred.sql(),
             Self::Routine(routine) => routine.sql(),
             Self::NextValue => "SELECT nextval('public.numbers')".into(),
+            Self::SetValue(value) => format!("SELECT setval('public.numbers', {value})"),
             Self::CurrentValue => "SELECT currval('public.numbers')".into(),
             Self::Contend => CONTEND.into(),
             Self::FailAfterEffects => {
@@ -93,9 +95,9 @@ impl Model {
             Statement::Advisory(advisory) => self.advisory(*advisory),
             Statement::Deferred(deferred) => self.deferred(*deferred),
             Statement::Routine(routine) => self.routine(routine),
-            Statement::NextValue => {
+            Statement::NextValue | Statement::SetValue(_) => {
                 self.check_writable()?;
-                self.sequence += 1;
+                self.sequence = if let Statement::SetValue(value) = statement { *value } else { self.sequence + 1 };
                 self.session.sequence_value = Some(self.sequence);
                 Ok(self.select([self.sequence]))
             }

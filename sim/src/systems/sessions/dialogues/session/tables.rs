@@ -108,7 +108,7 @@ impl Query {
 
     pub fn draw_select(scene: &mut Scene, mix: &Mix, session: &Session) -> Self {
         let verb = match scene.below(6) {
-            0 => Verb::Lock,
+            _ if scene.one_in(mix.lock_odds) => Verb::Lock,
             1 | 2 if mix.has(Feature::LateErrors) => Verb::FailLate,
             _ => Verb::Select,
         };
