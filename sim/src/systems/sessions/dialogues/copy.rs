@@ -3,7 +3,8 @@
 use bytes::BufMut as _;
 use engine_postgres::message::{Frontend, Status};
 
-use crate::systems::sessions::client::{Client, batch, query};
+use super::direct::Knobs;
+use crate::systems::sessions::client::{Client, Style, batch};
 use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::Scene;
 
@@ -53,10 +54,11 @@ struct Format {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    let _knobs = super::in_memory::move_by_chance(scene);
+    let _checks = super::in_memory::move_by_chance(scene);
     if scene.one_in(2) {
         scene.start_node();
     }
+    let _knobs = Knobs::draw(scene, &[("postgres.copy_batch", &[1, 4, 5_000]), ("postgres.flush_bytes", &[0, 30, 1 << 16])]);
     let table = format!("rows{}", scene.id);
     let mut client = scene.connect(&[])?;
     // COPY leaves a generated column out.
@@ -77,9 +79,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             client.set_up(&format!("DELETE FROM {table}"))?;
             stored.clear();
         }
-        let numbers = (stored.len() as i32 + 1..).take(scene.below(8));
-        let rows: Vec<Row> = numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
-        if copy_in(scene, &mut client, &table, &rows, has_trigger)? {
+        let numbers = (stored.len() as i32 + 1..).take(scene.choose(&[0, 1, 2, 3, 7, 12]));
+        let mut rows: Vec<Row> = numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
+        if copy_in(scene, &mut client, &table, &mut rows, has_trigger)? {
             stored.extend(rows);
         }
         copy_out(scene, &mut client, &table, &stored)?;
@@ -87,12 +89,12 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     client.hang_up()
 }
 
-/// Returns whether the rows are stored.
+/// Returns whether the rows are stored, and changes them as the options do.
 fn copy_in(
     scene: &mut Scene,
     client: &mut Client,
     table: &str,
-    rows: &[Row],
+    rows: &mut [Row],
     has_trigger: bool,
 ) -> Result<bool, Wrong> {
     let mut format = Format::draw(scene);
@@ -126,19 +128,29 @@ fn copy_in(
         (3, Kind::Text | Kind::Csv) => data.extend(format!("\\.{line_end}").bytes()),
         (4, Kind::Text | Kind::Csv) => data.truncate(data.len().saturating_sub(line_end.len())),
         (5, _) if !rows.is_empty() => {
-            data = format.write(&[rows, &rows[..1]].concat(), line_end, &mut || false);
+            data = format.write(&[&*rows, &rows[..1]].concat(), line_end, &mut || false);
             answer = Said::error("23505");
         }
         _ => {}
     }
+    if format.kind == Kind::Csv && scene.one_in(3) {
+        let (option, forced) = scene.choose(&[("FORCE_NULL (t)", None), ("FORCE_NOT_NULL (t)", Some(format.null))]);
+        format.options.push(option.into());
+        for (_, text) in rows.iter_mut().filter(|(_, text)| text.is_none_or(|text| text == format.null)) {
+            *text = forced;
+        }
+    }
     let columns = scene.choose(&["", " (n, t)"]);
-    let mut messages = vec![query(&format!("COPY {table}{columns} FROM STDIN ({})", format.options.join(", ")))];
+    // In a pipeline, the server ignores the Sync that comes before the data.
+    let style = scene.style();
+    let mut messages = batch(style, &[&format!("COPY {table}{columns} FROM STDIN ({})", format.options.join(", "))]);
     let longest_piece = scene.choose(&[1, 5, usize::MAX]);
     while !data.is_empty() {
         let length = 1 + scene.below(data.len().min(longest_piece));
         messages.push(Frontend::CopyData(data.drain(..length).collect()));
     }
     messages.push(end);
+    messages.extend((style == Style::Extended).then_some(Frontend::Sync));
     let is_stored = matches!(answer, Said::Tag(_));
     let warning = (is_stored && has_trigger).then(|| Said::Warning("01000".into()));
     client.expect(&messages, &[&[Said::CopyIn], warning.as_slice(), &[answer, Said::Ready(Status::Idle)]].concat())?;

@@ -40,6 +40,7 @@ struct Model {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     let mut model = Model {
         admin: scene.connect(&[])?,
         names: [SUPERUSER.into(), format!("ann{}", scene.id), format!("bob{}", scene.id)],

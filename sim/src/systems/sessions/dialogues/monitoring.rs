@@ -91,6 +91,7 @@ impl Observer for Silent {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     scene.start_node();
     let (id, monitor) = (scene.id, Monitor::new(Arc::new(Silent)));
     let mut owner = scene.connect(&[])?;

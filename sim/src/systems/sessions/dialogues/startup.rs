@@ -22,8 +22,9 @@ const REFUSED: [(&str, &str, &str); 6] = [
 const MALFORMED: [&[u8]; 4] = [b"?\0\0\0\x04", b"Q\0\0\0\x02", b"Q\0\0\0\x05x", b"D\0\0\0\x06X\0"];
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
+    let _knobs = super::in_memory::move_by_chance(scene);
     // Each step is a whole connection.
-    for _ in 0..steps.div_ceil(4) {
+    for _ in 0..steps {
         let mut client = scene.dial();
         if scene.one_in(3) {
             client.greet(if scene.one_in(2) { &Greeting::Tls } else { &Greeting::Gssapi }, &[])?;
