@@ -127,6 +127,11 @@ impl Client {
         Self { connection: self.connection.monitored(monitor.clone(), None, |_, _| {}), ..self }
     }
 
+    /// Lets the host parse long texts, as a server does.
+    pub fn parsing_apart(self) -> Self {
+        Self { connection: self.connection.parsing_apart(), ..self }
+    }
+
     /// Runs statements that must succeed.
     pub fn set_up(&mut self, sql: &str) -> Result<(), Wrong> {
         let answer = self.ask(&[query(sql)]);
@@ -273,6 +278,7 @@ impl Client {
                         node.borrow_mut().leave(request);
                     }
                 }
+                Effect::Await if let Some(parsing) = self.connection.take_parsing() => parsing.run(),
                 Effect::Await if let Some(part) = self.parts.pop_front() => self.connection.receive_part(part),
                 Effect::Await => {
                     let response = self.response.take().expect("a connection awaits only the answer to a call");

@@ -25,13 +25,19 @@ const SOUND: &str = "a node in memory has no faults";
 const PATIENCE_TICKS: usize = 1_000;
 const TIME_MS: u64 = 1_700_000_000_000;
 
+#[derive(Clone, Copy)]
+pub enum Interruption {
+    Cancel,
+    Tick,
+}
+
 pub struct SingleNode {
     node: Node<MemDisk, Memory>,
     ready: Ready,
     /// The numbers of requests and transactions, which all connections share.
     pub numbers: Arc<AtomicU64>,
-    /// How often jobs still pause before the running one is cancelled. `None` from then on.
-    pub pauses_until_cancel: Option<usize>,
+    /// How often jobs still pause undisturbed, and what happens in each later pause.
+    pub interruption: Option<(usize, Interruption)>,
     /// The knobs that were changed for this node, with the values that they get back.
     knobs: Vec<(&'static Knob, usize)>,
 }
@@ -49,13 +55,8 @@ impl SingleNode {
         let mut node = Node::open(config, disk, 0, |_| Ok(Memory::new())).expect(SOUND);
         node.tell_time(TIME_MS);
         node.cache_results(result_cache_bytes);
-        let mut host = Self {
-            node,
-            ready: Ready::default(),
-            numbers: Arc::new(AtomicU64::new(1)),
-            pauses_until_cancel: None,
-            knobs,
-        };
+        let mut host =
+            Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), interruption: None, knobs };
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
             host.run_turns(None);
@@ -88,7 +89,7 @@ impl SingleNode {
 
     /// Goes on until the node has nothing to do.
     fn run_turns(&mut self, mut parts: Option<&mut VecDeque<Output>>) -> Option<Response> {
-        let Self { node, ready, pauses_until_cancel, .. } = self;
+        let Self { node, ready, interruption, .. } = self;
         let (mut response, mut has_work) = (None, true);
         while has_work {
             has_work = node.ready(ready).expect(SOUND) || !ready.jobs.is_empty() || node.wants_facts();
@@ -97,13 +98,12 @@ impl SingleNode {
             }
             for job in ready.jobs.drain(..) {
                 let (client, replica) = (job.client(), node.replica());
-                let shared = RefCell::new((&mut *node, &mut *pauses_until_cancel));
-                let pause = || {
-                    let (node, pauses) = &mut *shared.borrow_mut();
-                    if **pauses == Some(0) {
-                        node.cancel(client);
-                    }
-                    **pauses = pauses.and_then(|left| left.checked_sub(1));
+                let shared = RefCell::new((&mut *node, &mut *interruption));
+                let pause = || match &mut *shared.borrow_mut() {
+                    (node, Some((0, Interruption::Cancel))) => node.cancel(client),
+                    (node, Some((0, Interruption::Tick))) => node.step(Input::Tick).expect(SOUND),
+                    (_, Some((pauses, _))) => *pauses -= 1,
+                    (_, None) => {}
                 };
                 let done = match &mut parts {
                     None => job.run(&replica, &pause),

@@ -58,7 +58,8 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     if scene.one_in(2) {
         scene.start_node();
     }
-    let _knobs = Knobs::draw(scene, &[("postgres.copy_batch", &[1, 4, 5_000]), ("postgres.flush_bytes", &[0, 30, 1 << 16])]);
+    let _knobs =
+        Knobs::draw(scene, &[("postgres.copy_batch", &[1, 4, 5_000]), ("postgres.flush_bytes", &[0, 30, 1 << 16])]);
     let table = format!("rows{}", scene.id);
     let mut client = scene.connect(&[])?;
     // COPY leaves a generated column out.
@@ -80,7 +81,8 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             stored.clear();
         }
         let numbers = (stored.len() as i32 + 1..).take(scene.choose(&[0, 1, 2, 3, 7, 12]));
-        let mut rows: Vec<Row> = numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
+        let mut rows: Vec<Row> =
+            numbers.map(|n| (n, Some(scene.choose(&TEXTS)).filter(|_| !scene.one_in(6)))).collect();
         if copy_in(scene, &mut client, &table, &mut rows, has_trigger)? {
             stored.extend(rows);
         }

@@ -106,7 +106,8 @@ pub enum Shape {
 }
 
 impl Shape {
-    pub const CYCLE: [Self; 7] = [Self::Broad, Self::Deep, Self::Nested, Self::Implicit, Self::Deep, Self::Nested, Self::Nested];
+    pub const CYCLE: [Self; 7] =
+        [Self::Broad, Self::Deep, Self::Nested, Self::Implicit, Self::Deep, Self::Nested, Self::Nested];
 
     /// Adapts the odds and the weight of a feature. `None` leaves it out.
     fn adapt(self, feature: Feature, odds: usize, weight: usize) -> Option<(usize, usize)> {
@@ -163,7 +164,7 @@ impl Mix {
             interleaves: scene.one_in(3),
             longest_batch: if shape == Shape::Implicit { 6 } else { scene.choose(&[1, 3, 6]) },
             error_odds: if shape == Shape::Deep { 12 } else { scene.choose(&[2, 5, 12]) },
-lock_odds: scene.choose(&[2, 8, 8]),
+            lock_odds: scene.choose(&[2, 8, 8]),
         }
     }
 
@@ -219,7 +220,9 @@ lock_odds: scene.choose(&[2, 8, 8]),
         let has_begun = session.transaction.block == Block::Explicit;
         let statement = match scene.choose(&self.weighted) {
             _ if has_begun && self.shape == Shape::Implicit => Statement::Control(Control::Commit),
-            _ if !has_begun && self.shape == Shape::Deep && scene.one_in(4) => Statement::Control(Control::Begin(Modes::default())),
+            _ if !has_begun && self.shape == Shape::Deep && scene.one_in(4) => {
+                Statement::Control(Control::Begin(Modes::default()))
+            }
             Feature::Cursors => return cursors::draw_cursor(scene, self, session),
             Feature::Portals => return cursors::draw_portal(scene, self, session),
             Feature::Prepared => return prepared::draw(scene, self, session),

@@ -13,18 +13,23 @@ mod triggers;
 
 use std::rc::Rc;
 
+use engine_postgres::message::Frontend;
+
 use self::model::{State, Statement, Stop};
 use self::schema::Schema;
 use self::triggers::{TRIGGERS, Trigger};
 use super::direct::Knobs;
 use super::rows::{Row, outcome, sorted};
-use crate::systems::sessions::client::{Client, batch};
+use crate::systems::sessions::client::{Client, batch, query};
+use crate::systems::sessions::node::Interruption;
 use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::Scene;
 
 const STATEMENTS_PER_STEP: usize = 4;
 /// A statement with more firings of triggers is too costly for what it shows.
 const MAX_FIRINGS: usize = 40;
+/// A connection neither parses so many bytes itself, nor keeps their tree.
+const LONG_TEXT: usize = 33 << 10;
 const CANCELLED: &str = "57014";
 
 const KNOBS: [(&str, &[usize]); 3] = [
@@ -54,7 +59,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     }
     let _knobs = Knobs::draw(scene, &KNOBS);
     let settings = ["implicit_locks", "enable_seqscan"].map(|name| (name, scene.choose(&["on", "off"])));
-    let client = scene.connect(&settings)?;
+    let client = scene.connect(&settings)?.parsing_apart();
     let mut setup = vec!["CREATE TABLE @log (who int, changed int, seen int)".to_owned()];
     let schema = Schema::draw(scene, &mut setup);
     setup.push(expressions::FUNCTIONS.into());
@@ -77,6 +82,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         for _ in 0..STATEMENTS_PER_STEP {
             if dialogue.scene.one_in(program_odds) { dialogue.call()? } else { dialogue.write()? }
         }
+        if dialogue.scene.one_in(8) {
+            dialogue.interrupt_loop()?;
+        }
         if triggers > 0 && dialogue.scene.one_in(2) {
             let number = dialogue.scene.below(triggers);
             dialogue.change_trigger(number)?;
@@ -94,8 +102,16 @@ impl Dialogue<'_> {
         self.client.set_up(&self.named(sql))
     }
 
+    /// The lines after the first one are the data of a COPY.
     fn ask(&mut self, sql: &str) -> Vec<Said> {
-        self.client.ask(&batch(self.scene.style(), &[&self.named(sql)]))
+        let mut sql = self.named(sql);
+        if let Some((copy, data)) = sql.split_once('\n') {
+            return self.client.ask(&[query(copy), Frontend::CopyData(data.to_owned().into()), Frontend::CopyDone]);
+        }
+        if self.scene.one_in(100) {
+            sql = sql.replacen(' ', &" ".repeat(LONG_TEXT), 1);
+        }
+        self.client.ask(&batch(self.scene.style(), &[&sql]))
     }
 
     fn control_transaction(&mut self) -> Result<(), Wrong> {
@@ -159,6 +175,8 @@ impl Dialogue<'_> {
         loop {
             let (statement, returns) = if !self.earlier.is_empty() && self.scene.one_in(8) {
                 self.earlier[self.scene.below(self.earlier.len())].clone()
+            } else if self.scene.one_in(30) {
+                (statements::draw_copy(self.scene), false)
             } else {
                 let returns = self.scene.one_in(2);
                 (statements::draw(self.scene, self.state.schema, &[], returns), returns)
@@ -173,10 +191,10 @@ impl Dialogue<'_> {
 
     fn call(&mut self) -> Result<(), Wrong> {
         loop {
-            let (definition, query) = programs::draw(self.scene, self.state.schema);
-            if self.is_wanted(&query) {
+            let (definition, call) = programs::draw(self.scene, self.state.schema);
+            if self.is_wanted(&call) {
                 self.set_up(&definition)?;
-                return self.run(&query, true);
+                return self.run(&call, true);
             }
         }
     }
@@ -187,10 +205,11 @@ impl Dialogue<'_> {
         let cancelling = self.scene.node.clone().filter(|_| self.scene.one_in(6));
         if let Some(node) = &cancelling {
             let most = self.scene.choose(&[8, 30, 120]);
-            node.borrow_mut().pauses_until_cancel = Some(self.scene.below(most));
+            node.borrow_mut().interruption = Some((self.scene.below(most), Interruption::Cancel));
         }
         let answer = self.ask(&statement.sql);
-        let was_cancelled = cancelling.is_some_and(|node| node.borrow_mut().pauses_until_cancel.take().is_none());
+        let was_cancelled =
+            cancelling.is_some_and(|node| matches!(node.borrow_mut().interruption.take(), Some((0, _))));
         let found = outcome(&answer).map(sorted);
         let is_right = match (&found, &expected) {
             // The statement may also end before it notices the cancellation.
@@ -205,10 +224,30 @@ impl Dialogue<'_> {
         };
         self.client.check(is_right, || format!("{expected:?}"))?;
         if found.is_ok() {
+            let warnings = answer.iter().filter(|said| matches!(said, Said::Warning(_))).count();
+            let raised = std::mem::take(&mut after.warnings);
+            self.client.check(warnings == raised, || format!("{raised} warnings"))?;
             self.state = after;
         } else {
             self.roll_back()?;
         }
+        self.compare_tables()
+    }
+
+    /// A long statement must end when it is cancelled or its time is over. No handler may catch that, and no write may stay.
+    fn interrupt_loop(&mut self) -> Result<(), Wrong> {
+        let Some(node) = self.scene.node.clone() else { return Ok(()) };
+        let (interruption, setting) =
+            self.scene.choose(&[(Interruption::Cancel, ""), (Interruption::Tick, "SET LOCAL statement_timeout = 5; ")]);
+        let sql = format!(
+            "{setting}DO $$ BEGIN FOR i IN 1 .. 2000 LOOP BEGIN INSERT INTO @log SELECT count(*) FROM @0; \
+            EXCEPTION WHEN others THEN NULL; END; END LOOP; END $$"
+        );
+        node.borrow_mut().interruption = Some((self.scene.below(40), interruption));
+        let found = outcome(&self.client.ask(&[query(&self.named(&sql))]));
+        node.borrow_mut().interruption = None;
+        self.client.check(found.is_err_and(|state| state == CANCELLED), || format!("the error {CANCELLED}"))?;
+        self.roll_back()?;
         self.compare_tables()
     }
 

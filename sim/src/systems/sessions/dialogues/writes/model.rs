@@ -97,12 +97,14 @@ pub struct State {
     pub variables: [Value; 5],
     pub results: Vec<Row>,
     pub caught: Option<&'static str>,
+    /// The client gets each once, however often the engine runs the statement.
+    pub warnings: usize,
 }
 
 impl State {
     pub fn new(schema: Schema) -> Self {
         let (triggers, tables, log, progress, variables, results, caught) = Default::default();
-        Self { schema, triggers, tables, log, progress, variables, results, caught }
+        Self { schema, triggers, tables, log, progress, variables, results, caught, warnings: 0 }
     }
 
     /// The rows that a query sees.

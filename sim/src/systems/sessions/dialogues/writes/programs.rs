@@ -141,6 +141,7 @@ impl Generator<'_> {
                     state.variables[slot] = value.value(state)
                 })
             }
+            2 if self.scene.one_in(2) => simple("RAISE WARNING 'x is %', x;", |state| state.warnings += 1),
             2 => simple("RETURN NEXT;", State::return_next),
             3 | 4 => simple("z := 2 * (i % 3) + found::int; RETURN NEXT;", |state| {
                 state.variables[2] =

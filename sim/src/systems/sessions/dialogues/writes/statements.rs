@@ -38,6 +38,25 @@ pub fn draw(scene: &mut Scene, schema: Schema, variables: &'static [&'static str
     Statement::new(whole.sql.clone(), move |state| state.complete(&whole, has_common || level == Level::Volatile))
 }
 
+/// COPY with its data. It gives `k` and one other column.
+pub fn draw_copy(scene: &mut Scene) -> Statement {
+    let (table, column) = (scene.below(2), 1 + scene.below(2));
+    let mut lines = vec![format!("COPY @{table} ({}, k) FROM STDIN", COLUMNS[column])];
+    let mut changes = Vec::new();
+    for _ in 0..scene.below(4) {
+        let [value, k] = [(); 2].map(|()| scene.below(VALUES) as i64);
+        let mut row = DEFAULTS;
+        (row[column], row[0]) = (Some(value), Some(k));
+        lines.push(format!("{value}\t{k}"));
+        changes.push([None, Some(row)]);
+    }
+    let load = Statement::new(lines.join("\n") + "\n", move |state| {
+        state.begin(table, Event::Insert, Columns::default())?;
+        Ok(vec![NULLS; state.write(table, &changes)?.len()])
+    });
+    Statement::new(load.sql.clone(), move |state| state.complete(&load, true))
+}
+
 /// A join can find a row several times, and any one of them counts.
 fn agreed(mut rows: impl Iterator<Item = Row>) -> Outcome<Row> {
     let first = rows.next().expect("the row has a partner");
