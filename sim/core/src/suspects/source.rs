@@ -30,9 +30,11 @@ pub(super) fn lines_of(addresses: &[usize]) -> BTreeMap<usize, SourceLine> {
         return BTreeMap::new();
     }
     let options = ["--addresses", "--functions", "--inlines", "--demangle", "--exe", &symbols::program()];
-    let output = Command::new("addr2line").args(options).args(addresses.iter().map(in_file)).output();
+    // In its first answer, GNU addr2line gives the innermost inlined function the name of the outermost one.
+    let twice = addresses.iter().flat_map(|address| [address, address]);
+    let output = Command::new("addr2line").args(options).args(twice.map(in_file)).output();
     let text = output.ok().and_then(|output| String::from_utf8(output.stdout).ok()).unwrap_or_default();
-    let answers = addresses.iter().zip(text.split("\n0x"));
+    let answers = addresses.iter().zip(text.split("\n0x").skip(1).step_by(2));
     answers.filter_map(|(&address, answer)| Some((address, innermost(answer)?))).collect()
 }
 
