@@ -336,8 +336,8 @@ impl Model {
         }
         *position = target.clamp(0, keys.count_ones() as i32 + 1);
         let selected = match motion {
-            Motion::Rows(1..) => start + 1..target + 1,
-            Motion::Rows(..0) => target..start,
+            Motion::Rows(_) if target > start => start + 1..target + 1,
+            Motion::Rows(_) if target < start => target..start,
             _ => target..target + 1,
         };
         let mut found: Vec<u32> =
