@@ -86,7 +86,8 @@ pub fn with<T>(values: &[(&str, usize)], work: impl FnOnce() -> T) -> T {
     result
 }
 
-fn named(name: &str) -> Option<&'static knob::Knob> {
+/// The knob of the engine with this name.
+pub fn named(name: &str) -> Option<&'static knob::Knob> {
     knob::KNOBS.iter().find(|knob| knob.name == name)
 }
 

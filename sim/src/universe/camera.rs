@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::MessageKind;
-
-use scenarios::knobs;
+use scenarios::{MessageKind, knobs};
 
 use super::system::{Input, Output, Role, Status, System, Witness as _};
 use super::{Universe, tasks};

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use engine::knob::{KNOBS, Knob};
+use engine::knob::Knob;
 
 use crate::systems::sessions::CHECKER;
 use crate::systems::sessions::said::Wrong;
@@ -20,7 +20,7 @@ impl Knobs {
     pub fn set<'n>(values: impl IntoIterator<Item = (&'n str, usize)>) -> Self {
         let mut earlier = Vec::new();
         for (name, value) in values {
-            let knob = KNOBS.iter().find(|knob| knob.name == name).expect("the engine has the knob");
+            let knob = scenarios::knobs::named(name).expect("the engine has the knob");
             earlier.push((knob, knob.value.get()));
             knob.set(value);
         }

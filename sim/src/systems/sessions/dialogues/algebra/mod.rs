@@ -43,6 +43,7 @@ use crate::orrery::{NodeDisk, encryption};
 use crate::systems::sessions::client::{Client, bind, execute, parse, query};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::{Scene, Store};
+use scenarios::knobs;
 use scenarios::streams::stream;
 
 /// The model is much cheaper than the database, so it picks the trees that are worth running.
@@ -113,7 +114,7 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
                 converse(scene, steps, focus)
             }
             // The scenario's store with its tiny buffers, and the step checks, would take half of the time.
-            _ => tuning::with_knobs(&[("check.skip", 1), ("postgres.flush_bytes", 1 << 13)], || {
+            _ => knobs::with(&[(knobs::SKIP_CHECKS, 1), ("postgres.flush_bytes", 1 << 13)], || {
                 scene.database = plain_database(scene.choose(&[0, 1 << 16, 1 << 20]));
                 scene.maintenance_ppm = 0;
                 converse(scene, steps, focus)
@@ -278,7 +279,7 @@ impl Dialogue<'_> {
         }
         let knobs = if self.runs_once { tuning::cheap_knobs(self.scene) } else { tuning::knobs(self.scene) };
         let expected = &expected.rows;
-        let is_right = match outcome(&tuning::with_knobs(&knobs, || client.ask(&messages))) {
+        let is_right = match outcome(&knobs::with(&knobs, || client.ask(&messages))) {
             Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == *expected,
             Err(state) => errors.contains(&state.as_str()),
         };

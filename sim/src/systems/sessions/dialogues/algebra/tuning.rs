@@ -74,15 +74,3 @@ pub fn cheap_knobs(scene: &mut Scene) -> [(&'static str, usize); KNOBS.len()] {
     let is_limit = |name| matches!(name, "spill.memory" | "spool.memory" | "parallel.first_part");
     knobs(scene).map(|(name, value)| (name, if is_limit(name) { UNLIMITED } else { value }))
 }
-
-pub fn with_knobs<T, const N: usize>(knobs: &[(&str, usize); N], work: impl FnOnce() -> T) -> T {
-    let before = knobs.map(|(name, value)| {
-        let knob = engine::knob::KNOBS.iter().find(|knob| knob.name == name).expect("the engine has the knob");
-        (knob, knob.value.replace(value))
-    });
-    let result = work();
-    for (knob, value) in before {
-        knob.set(value);
-    }
-    result
-}
