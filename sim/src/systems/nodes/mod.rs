@@ -61,6 +61,10 @@ impl System for Nodes {
         scenario.validate()
     }
 
+    fn has_function(path: &str) -> bool {
+        super::is_of_orrery(path)
+    }
+
     fn seed(scenario: &Scenario) -> u64 {
         scenario.seed
     }
