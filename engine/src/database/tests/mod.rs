@@ -1,6 +1,7 @@
 //! Tests of what SQL scripts cannot show: files, threads, and sessions that interrupt each other.
 
 mod as_of;
+mod dependents;
 #[cfg(unix)]
 mod files;
 mod full;

@@ -1,0 +1,73 @@
+//! Objects that depend on a changed one only by way of a third.
+
+use super::*;
+use crate::sql::SqlState;
+
+/// Runs statements, each with the error that it must give.
+fn check(script: &[(&str, Option<SqlState>)]) {
+    let mut session = Database::in_memory().session();
+    session.execute("SET dialect = postgresql").unwrap();
+    for (sql, expected) in script {
+        match session.execute(sql) {
+            Ok(_) => assert_eq!(*expected, None, "{sql}"),
+            Err(failure) => assert!(expected.is_some_and(|state| failure.is(state)), "{sql}: {failure}"),
+        }
+    }
+}
+
+#[test]
+fn a_foreign_key_needs_the_included_columns_of_its_index() {
+    check(&[
+        ("CREATE TABLE p (a int, b int); CREATE UNIQUE INDEX ON p (a) INCLUDE (b)", None),
+        ("CREATE TABLE c (a int REFERENCES p (a))", None),
+        ("ALTER TABLE p DROP b", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE p DROP b CASCADE; INSERT INTO c VALUES (1)", None),
+    ]);
+}
+
+#[test]
+fn a_default_needs_the_sequence_of_another_column() {
+    check(&[
+        ("CREATE TABLE t (a serial, b int DEFAULT nextval('t_a_seq'))", None),
+        ("ALTER TABLE t DROP a", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE t DROP a CASCADE; INSERT INTO t DEFAULT VALUES", None),
+    ]);
+}
+
+#[test]
+fn a_conversion_checks_the_foreign_keys_of_generated_columns() {
+    check(&[
+        ("CREATE TABLE p (a int PRIMARY KEY); INSERT INTO p VALUES (1)", None),
+        ("CREATE TABLE c (a int, g int GENERATED ALWAYS AS (a) STORED REFERENCES p)", None),
+        ("INSERT INTO c (a) VALUES (1)", None),
+        ("ALTER TABLE c ALTER a TYPE int USING a + 1", Some(SqlState::FOREIGN_KEY_VIOLATION)),
+    ]);
+}
+
+#[test]
+fn no_foreign_key_goes_with_a_deferrable_constraint() {
+    check(&[
+        ("CREATE TABLE p (a int PRIMARY KEY, CONSTRAINT late UNIQUE (a) DEFERRABLE)", None),
+        ("CREATE TABLE c (a int REFERENCES p); ALTER TABLE p DROP CONSTRAINT late CASCADE", None),
+        ("INSERT INTO c VALUES (1)", Some(SqlState::FOREIGN_KEY_VIOLATION)),
+    ]);
+}
+
+#[test]
+fn a_policy_goes_with_the_function_of_its_generated_column() {
+    check(&[
+        ("CREATE FUNCTION f(x int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT x'", None),
+        ("CREATE TABLE t (a int, g int GENERATED ALWAYS AS (f(a)) STORED)", None),
+        ("CREATE POLICY p ON t USING (g > 0); DROP FUNCTION f CASCADE", None),
+        ("DROP POLICY p ON t", Some(SqlState::UNDEFINED_OBJECT)),
+    ]);
+}
+
+#[test]
+fn the_default_of_a_parameter_follows_its_label() {
+    check(&[
+        ("CREATE TYPE mood AS ENUM ('sad')", None),
+        ("CREATE FUNCTION f(x mood DEFAULT 'sad') RETURNS mood LANGUAGE sql AS 'SELECT x'", None),
+        ("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'; SELECT f()", None),
+    ]);
+}
