@@ -40,8 +40,9 @@ impl Binder<'_> {
             Text::Query(shapes) => self.stored_query(text, shapes).map(drop),
         };
         let mut mentions = self.catalog.mentions.take().unwrap_or_default();
-        if let Err(failure @ Failure::Storage(_)) = bound {
-            return Err(failure);
+        match bound {
+            Err(Failure::Sql(error)) if !error.is_interruption() => {}
+            other => other?,
         }
         mentions.sort_by_key(|mention| mention.position);
         mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
