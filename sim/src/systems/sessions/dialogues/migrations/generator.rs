@@ -11,7 +11,7 @@ use crate::systems::sessions::scene::Scene;
 
 const MOST_ROWS: usize = 6;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub enum Action {
     Create(Feature),
     Drop,

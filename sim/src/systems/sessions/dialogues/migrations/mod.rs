@@ -25,7 +25,7 @@ use self::change::{Change, DUPLICATES, Outcome};
 use self::generator::{Action, Generator};
 use self::model::{Model, Row};
 use self::new_objects::Feature;
-use self::object::{Id, Kind};
+use self::object::{Id, Kind, Object};
 use self::sql::list;
 use super::direct::Knobs;
 use crate::systems::sessions::client::{Client, query};
@@ -117,8 +117,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             match dialogue.scene.below(16) {
                 0..3 => dialogue.transaction()?,
                 3..7 if !takes_locks => dialogue.race()?,
-                // It removes the keys under retired prefixes, so nothing may have used these again.
-                7 => dialogue.client.set_up("VACUUM")?,
+                7 => dialogue.vacuum()?,
                 _ => dialogue.single_change()?,
             }
         }
@@ -234,13 +233,29 @@ impl Dialogue<'_> {
         {
             let stays_invalid = outcome.is_err();
             self.attempt(&template.replacen("INDEX", "INDEX CONCURRENTLY", 1), outcome)?;
-            if stays_invalid {
-                self.audit(index.parent, 1)?;
-                self.run(&format!("DROP INDEX {}.{}", self.model.schema_of(index.parent), index.name))?;
-            }
-            return Ok(());
+            return if stays_invalid { self.finish_or_drop(&change, index) } else { Ok(()) };
         }
         self.attempt(&template, outcome)
+    }
+
+    /// Deletes some rows under an invalid index, perhaps its duplicates, and tries REINDEX.
+    fn finish_or_drop(&mut self, creation: &Change, index: &Object) -> Result<(), Wrong> {
+        for _ in 0..3 {
+            if let Some((delete, outcome)) = self.draw_for(Action::Delete) {
+                self.attempt(&delete.template(&self.model), outcome)?;
+            }
+        }
+        let name = format!("{}.{}", self.model.schema_of(index.parent), index.name);
+        let outcome = creation.outcome(&self.model).expect("a new index is defined for any rows");
+        let stays_invalid = outcome.is_err();
+        self.attempt(&format!("REINDEX INDEX {name}"), outcome)?;
+        if stays_invalid { self.run(&format!("DROP INDEX {name}")) } else { Ok(()) }
+    }
+
+    /// Removes the keys under retired prefixes, which no table or index may have taken again.
+    fn vacuum(&mut self) -> Result<(), Wrong> {
+        self.run("VACUUM")?;
+        self.model.tables().into_iter().try_for_each(|table| self.audit(table, 1))
     }
 
     fn begin(&mut self) -> Result<(), Wrong> {

@@ -10,7 +10,7 @@ use super::object::{Column, ForeignKey, Id, Index, Kind, Object, Role, Source, T
 use super::sql::{clause, list};
 
 /// A kind of objects. Each needs only earlier ones.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub enum Feature {
     Schema,
     Function,
@@ -220,7 +220,7 @@ impl Generator<'_> {
         Some(Kind::View { query: branches.join(" UNION "), is_materialized: self.scene.one_in(3) })
     }
 
-    /// Each trigger gives a warning with a code of its own.
+    /// A trigger gives some warnings, by whose number it differs from most others.
     fn trigger(&mut self, function: Id) -> Option<Kind> {
         let table = self.table?;
         let columns = self.model.writable_columns(table);
@@ -237,9 +237,9 @@ impl Generator<'_> {
             _ => None,
         });
         let (time, level) = (self.scene.choose(&["BEFORE", "AFTER"]), row.map_or("STATEMENT", |_| "ROW"));
-        let (condition, code) = (clause("WHEN", condition), self.number() % 10_000);
+        let (condition, warnings) = (clause("WHEN", condition), 1 + self.number() % 3);
         Some(Kind::Trigger(format!(
-            "{time} {event} ON {table} FOR EACH {level}{condition} EXECUTE FUNCTION {function}('T{code:04}')"
+            "{time} {event} ON {table} FOR EACH {level}{condition} EXECUTE FUNCTION {function}('{warnings}')"
         )))
     }
 
@@ -247,8 +247,11 @@ impl Generator<'_> {
     fn policy(&mut self) -> Option<Kind> {
         let (table, other) = (self.table?, self.any(&Kind::Table)?);
         let [outer, inner] = [table, other].map(|of| self.expression(&self.model.columns(of)));
-        let using =
-            if other == table { format!("{outer} > 2") } else { format!("{outer} IN (SELECT {inner} FROM {other})") };
+        let using = if other == table {
+            format!("{outer} > 2")
+        } else {
+            format!("{outer} IN (SELECT {inner} FROM {other} AS other)")
+        };
         let check = clause("WITH CHECK", self.condition().filter(|_| self.scene.one_in(2)));
         Some(Kind::Policy(format!("ON {table} USING ({using}){check}")))
     }

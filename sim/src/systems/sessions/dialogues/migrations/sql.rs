@@ -100,7 +100,7 @@ impl Kind {
                 format!("(x int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT (x + 1) % {divisor}'")
             }
             Self::TriggerFunction => "() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
-                RAISE WARNING 'fired' USING errcode = tg_argv[0]; \
+                FOR i IN 1..tg_argv[0]::int LOOP RAISE WARNING 'fired'; END LOOP; \
                 IF tg_op = 'DELETE' THEN RETURN old; END IF; RETURN new; END $$"
                 .into(),
             Self::Enum => "AS ENUM ()".into(),

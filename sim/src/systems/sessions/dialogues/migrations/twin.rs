@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::generator::Action;
 use super::model::{Model, Row};
+use super::new_objects::Feature;
 use super::object::{Column, Id, Kind, Source, Type};
 use super::sql::list;
 use super::{Answer, Dialogue, ask, empty_database};
@@ -16,23 +17,41 @@ use crate::systems::sessions::said::Wrong;
 const WRITES: usize = 8;
 
 /// Each query ends with a column that has the OID of a schema. None shows an OID or the position of a column.
-const CATALOG: [&str; 8] = [
-    "SELECT relnamespace::regnamespace, relname, relkind, relacl, relpersistence, relrowsecurity, \
-    obj_description(oid, 'pg_class'), pg_get_indexdef(oid) FROM pg_class WHERE relnamespace",
-    "SELECT attrelid::regclass, attname, format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, \
-    pg_get_expr(adbin, adrelid), col_description(attrelid, attnum) FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
-    LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
-    WHERE relkind = 'r' AND attnum > 0 AND NOT attisdropped AND relnamespace",
-    "SELECT conrelid::regclass, conname, pg_get_constraintdef(oid), obj_description(oid, 'pg_constraint') \
-    FROM pg_constraint WHERE connamespace",
-    "SELECT pg_get_triggerdef(t.oid), tgenabled, obj_description(t.oid, 'pg_trigger') \
-    FROM pg_trigger t JOIN pg_class c ON tgrelid = c.oid WHERE NOT tgisinternal AND relnamespace",
-    "SELECT * FROM pg_policies WHERE schemaname::text::regnamespace",
-    "SELECT * FROM pg_sequences WHERE schemaname::text::regnamespace",
-    "SELECT oid::regprocedure, pg_get_function_arguments(oid), prorettype::regtype, proacl, \
-    obj_description(oid, 'pg_proc') FROM pg_proc WHERE pronamespace",
-    "SELECT oid::regtype, typbasetype::regtype, typnotnull, typdefault, obj_description(oid, 'pg_type') \
-    FROM pg_type WHERE typtype IN ('d', 'e') AND typnamespace",
+const CATALOG: [(Feature, &str); 8] = [
+    (
+        Feature::Table,
+        "SELECT relnamespace::regnamespace, relname, relkind, relacl, relpersistence, relrowsecurity, \
+        obj_description(oid, 'pg_class'), pg_get_indexdef(oid) FROM pg_class WHERE relnamespace",
+    ),
+    (
+        Feature::Column,
+        "SELECT attrelid::regclass, attname, format_type(atttypid, atttypmod), attnotnull, attidentity, attgenerated, \
+        pg_get_expr(adbin, adrelid), col_description(attrelid, attnum) FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
+        LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
+        WHERE relkind = 'r' AND attnum > 0 AND NOT attisdropped AND relnamespace",
+    ),
+    (
+        Feature::Key,
+        "SELECT conrelid::regclass, conname, pg_get_constraintdef(oid), obj_description(oid, 'pg_constraint') \
+        FROM pg_constraint WHERE connamespace",
+    ),
+    (
+        Feature::Trigger,
+        "SELECT pg_get_triggerdef(t.oid), tgenabled, obj_description(t.oid, 'pg_trigger') \
+        FROM pg_trigger t JOIN pg_class c ON tgrelid = c.oid WHERE NOT tgisinternal AND relnamespace",
+    ),
+    (Feature::Policy, "SELECT * FROM pg_policies WHERE schemaname::text::regnamespace"),
+    (Feature::Sequence, "SELECT * FROM pg_sequences WHERE schemaname::text::regnamespace"),
+    (
+        Feature::Routine,
+        "SELECT oid::regprocedure, pg_get_function_arguments(oid), prorettype::regtype, proacl, \
+        obj_description(oid, 'pg_proc') FROM pg_proc WHERE pronamespace",
+    ),
+    (
+        Feature::Domain,
+        "SELECT oid::regtype, typbasetype::regtype, typnotnull, typdefault, obj_description(oid, 'pg_type') \
+        FROM pg_type WHERE typtype IN ('d', 'e') AND typnamespace",
+    ),
 ];
 
 impl Dialogue<'_> {
@@ -102,7 +121,8 @@ impl Dialogue<'_> {
     fn reads(&mut self, tables: &[Id]) -> Vec<String> {
         let schemas = self.model.ids(|object| object.kind == Kind::Schema);
         let oids = list(schemas.iter().map(|schema| format!("'{schema}'::regnamespace")));
-        let mut probes: Vec<String> = CATALOG.iter().map(|query| format!("{query} IN ({oids})")).collect();
+        let queries = CATALOG.iter().filter(|(feature, _)| self.actions.contains(&Action::Create(*feature)));
+        let mut probes: Vec<String> = queries.map(|(_, query)| format!("{query} IN ({oids})")).collect();
         if self.scene.one_in(3) {
             let (schema, table) = (schemas[0], self.scene.choose(tables));
             probes.insert(0, format!("CREATE TABLE {schema}.copied (extra int, LIKE {table} INCLUDING ALL)"));
