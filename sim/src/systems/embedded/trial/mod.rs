@@ -49,6 +49,7 @@ enum Host {
 enum Step {
     Access(Access),
     Statement,
+    ReadDuringCollection,
     Commit,
     /// Makes stages overlap.
     CommitAll,
@@ -78,7 +79,8 @@ const FIXED: [(Step, usize); 3] =
     [(Step::Access(Access::Write), 14), (Step::Access(Access::Spill), 5), (Step::Commit, 5)];
 const FIXED_ON_NODE: [(Step, usize); 4] =
     [(Step::CommitAll, 2), (Step::ContinueStage, 20), (Step::AbandonStage, 1), (Step::RepeatPart, 2)];
-const VARIED: [(Step, usize); 17] = [
+const VARIED: [(Step, usize); 18] = [
+    (Step::ReadDuringCollection, 3),
     (Step::Statement, 3),
     (Step::Access(Access::Spill), 6),
     (Step::Access(Access::Read), 6),
@@ -200,6 +202,7 @@ impl Trial {
                 return running.access(access, keys, dice, &mut store.write(), history);
             }
             Step::Statement => return self.run_statement(session),
+            Step::ReadDuringCollection => return self.read_during_collection(),
             Step::Commit => running.take().map_or(Ok(()), |running| self.commit(running))?,
             Step::CommitAll => {
                 for session in 0..self.sessions.len() {

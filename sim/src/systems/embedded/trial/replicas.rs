@@ -54,10 +54,16 @@ impl Trial {
         Ok(())
     }
 
+    /// A second store with the same data, and with space on its disk.
+    pub fn cloned_store(&self) -> Result<Store> {
+        let mut storage = self.store.read().storage().clone();
+        storage.refuse(0, 0);
+        Ok(Store::new(storage)?)
+    }
+
     /// A receiver has had data of its own.
     fn cleared_store(&mut self) -> Result<Store> {
-        let mut store = Store::new(self.store.read().storage().clone())?;
-        store.storage_mut().refuse(0, 0);
+        let mut store = self.cloned_store()?;
         while !store.clear_part(1 + scaled(&mut self.dice, 255) as usize)? {}
         Ok(store)
     }

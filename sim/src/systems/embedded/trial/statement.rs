@@ -1,11 +1,12 @@
 //! A statement that shares the store: between any two blocks that it reads or spills, others take steps.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::atomic::AtomicBool;
 
 use anyhow::Result;
-use engine::mvcc::{Read, Transaction, View};
+use engine::mvcc::{Isolation, Read, Transaction, Txn, View};
+use engine_base::latch::Latch;
 
 use super::model::{Footprint, RETIREMENT, State, check_read, compare, draw_ranks, key};
 use super::running::{Running, draw_change, write};
@@ -41,11 +42,30 @@ impl Trial {
         Ok(())
     }
 
+    /// Collects all garbage between two blocks of a read. That happens on a copy, so the garbage stays for further tries.
+    pub fn read_during_collection(&mut self) -> Result<()> {
+        let store = Latch::new(self.cloned_store()?);
+        let at = store.read().applied();
+        let pauses_left = Cell::new(Some(1 + below(&mut self.dice, 10)));
+        let collected = Cell::new(Ok(0));
+        let pause = || {
+            if pauses_left.get() == Some(0) {
+                collected.set(store.write().collect(at + 1, at));
+            }
+            pauses_left.update(|left| left?.checked_sub(1));
+        };
+        let cancelled = AtomicBool::new(false);
+        let mut txn = Txn::new(at, Isolation::Snapshot, true);
+        let view = View::shared(&store, &mut txn).interrupted(&pause, &cancelled);
+        check_read(&mut self.dice, &view, self.history.readable(at), Read::Data, self.history.at(at))?;
+        collected.replace(Ok(0))?;
+        Ok(())
+    }
+
     fn interrupt_statement(&mut self) -> Result<()> {
-        match (below(&mut self.dice, 16), self.steps.choose(&mut self.dice)) {
+        match (below(&mut self.dice, 4), self.steps.choose(&mut self.dice)) {
             _ if self.history.has_retired() => Ok(()),
-            (_, Step::Statement) | (4.., _) => Ok(()),
-            (0, _) => self.step(Step::MoveWatermark).and_then(|()| self.step(Step::Collect)),
+            (_, Step::Statement) | (1.., _) => Ok(()),
             (_, step) => self.step(step),
         }
     }
