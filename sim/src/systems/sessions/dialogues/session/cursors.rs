@@ -72,7 +72,7 @@ pub fn draw_cursor(scene: &mut Scene, mix: &Mix, session: &Session) -> Request {
         let query = Query::draw_select(scene, mix, session);
         let is_plain = query.verb != Verb::Lock;
         let options = Options {
-            scrolls: is_plain && scene.one_in(3),
+            scrolls: is_plain && scene.one_in(2),
             holds: is_plain && scene.one_in(3),
             is_binary: scene.one_in(5),
         };
@@ -81,9 +81,10 @@ pub fn draw_cursor(scene: &mut Scene, mix: &Mix, session: &Session) -> Request {
         CursorCommand::Close((!scene.one_in(4)).then_some(name))
     } else {
         let (count, any) = (scene.choose(&[0, 1, 1, 1, 2, 3, ALL]), scene.below(11) as i32 - 4);
-        let forward = Motion::Rows(count);
-        let motion =
-            scene.choose(&[forward, forward, Motion::Rows(-count), Motion::Absolute(any), Motion::Relative(any)]);
+        let (forward, backward) = (Motion::Rows(count), Motion::Rows(-count));
+        let is_past_start = session.portals[name].is_some_and(|portal| portal.options.scrolls && portal.position > 0);
+        let usual = if is_past_start { backward } else { forward };
+        let motion = scene.choose(&[usual, usual, forward, backward, Motion::Absolute(any), Motion::Relative(any)]);
         CursorCommand::Fetch { name, motion, sends: !scene.one_in(4) }
     };
     Command::Cursor(command).unnamed(scene)
