@@ -16,6 +16,7 @@ use super::Broken;
 use super::machine::Node;
 use super::statement::Write;
 use crate::orrery::NodeDisk;
+use crate::orrery::divergence::Listing;
 
 pub const CHECKER: &str = "model";
 
@@ -198,7 +199,12 @@ impl Model {
     /// The node must be at the latest position.
     pub fn compare(&mut self, node: &Node) -> Result<(), Broken> {
         let is_equal = self.has_data_of(node)?;
-        let position = self.position();
-        self.require(is_equal, "divergence", || format!("n{} has other data than the log up to {position}", node.id()))
+let (name, position) = (format!("n{}", node.id()), self.position());
+let difference = if is_equal { None } else {
+ let reference = Listing::of(&self.reference.store())?;
+ Listing::of(&node.machine().store())?.first_difference(&reference, [&name, "the log"])
+};
+let detail = difference.map_or_else(String::new, |difference| format!("; {difference}"));
+self.require(is_equal, "divergence", || format!("{name} has other data than the log up to {position}{detail}"))
     }
 }
