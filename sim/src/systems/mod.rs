@@ -68,11 +68,11 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
         return None;
     }
     match below(&mut stream(seed, "system", 0), 100) {
-        0..12 => Some(of::<Store>()),
-        12..24 => Some(of::<Embedded>()),
-        24..30 => Some(of::<Sessions>()),
-        30..38 => Some(of::<Servers>()),
-        38..76 => Some(of::<Nodes>()),
+        0..11 => Some(of::<Store>()),
+        11..20 => Some(of::<Embedded>()),
+        20..30 => Some(of::<Sessions>()),
+        30..41 => Some(of::<Servers>()),
+        41..76 => Some(of::<Nodes>()),
         _ => None,
     }
 }

@@ -92,7 +92,8 @@ impl Change<'_> {
                     }
                 }
                 (Object::Routines(all), _) => {
-                    all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?; }
+                    all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?;
+                }
                 _ => {}
             }
             changed.extend((new != old).then_some((name, new)));

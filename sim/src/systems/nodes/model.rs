@@ -199,12 +199,14 @@ impl Model {
     /// The node must be at the latest position.
     pub fn compare(&mut self, node: &Node) -> Result<(), Broken> {
         let is_equal = self.has_data_of(node)?;
-let (name, position) = (format!("n{}", node.id()), self.position());
-let difference = if is_equal { None } else {
- let reference = Listing::of(&self.reference.store())?;
- Listing::of(&node.machine().store())?.first_difference(&reference, [&name, "the log"])
-};
-let detail = difference.map_or_else(String::new, |difference| format!("; {difference}"));
-self.require(is_equal, "divergence", || format!("{name} has other data than the log up to {position}{detail}"))
+        let (name, position) = (format!("n{}", node.id()), self.position());
+        let difference = if is_equal {
+            None
+        } else {
+            let reference = Listing::of(&self.reference.store())?;
+            Listing::of(&node.machine().store())?.first_difference(&reference, [&name, "the log"])
+        };
+        let detail = difference.map_or_else(String::new, |difference| format!("; {difference}"));
+        self.require(is_equal, "divergence", || format!("{name} has other data than the log up to {position}{detail}"))
     }
 }
