@@ -13,6 +13,7 @@ mod generator;
 mod model;
 mod new_objects;
 mod object;
+mod races;
 mod sql;
 mod twin;
 
@@ -79,6 +80,22 @@ const ALTERING: [(Action, usize); 15] = [
     (Action::Maintain, 4),
 ];
 
+/// The actions that check the rows. A foreign key has two tables to check, and is the hardest to satisfy.
+const CHECKING: [Action; 12] = [
+    Action::Create(Feature::Check),
+    Action::Create(Feature::Column),
+    Action::Create(Feature::Domain),
+    Action::Create(Feature::ForeignKey),
+    Action::Create(Feature::ForeignKey),
+    Action::Create(Feature::ForeignKey),
+    Action::Create(Feature::Index),
+    Action::Create(Feature::Key),
+    Action::Require,
+    Action::Retype,
+    Action::Together,
+    Action::Validate,
+];
+
 const ROUNDS_PER_STEP: usize = 3;
 const STEPS_PER_TWIN: u8 = 8;
 /// How often an action is drawn at most, until it gives a change that is worth sending.
@@ -121,6 +138,8 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
                 _ => dialogue.single_change()?,
             }
         }
+        dialogue.refill()?;
+        dialogue.near_misses()?;
         if step.is_multiple_of(STEPS_PER_TWIN) || step == steps {
             dialogue.compare_with_twin()?;
         }
@@ -185,13 +204,44 @@ impl Dialogue<'_> {
         self.client.set_up(&script.join("; "))
     }
 
+    fn draw_once(&mut self, action: Action) -> Option<(Change, Outcome)> {
+        let mut generator = self.generator(None);
+        generator.table = generator.any(&Kind::Table);
+        let change = generator.change(action)?;
+        change.outcome(&self.model).map(|outcome| (change, outcome))
+    }
+
+    /// Drops and TRUNCATE would leave most changes too few rows.
+    fn refill(&mut self) -> Result<(), Wrong> {
+        for _ in (self.model.rows.len()..3 * self.model.tables().len()).take(3) {
+            if let Some((insert, Ok(after))) = self.draw_for(Action::Insert) {
+                self.run(&insert.template(&self.model))?;
+                self.model = after;
+            }
+        }
+        Ok(())
+    }
+
+    /// Searches the model for changes with a single violation, and sends one for each kind of constraint.
+    fn near_misses(&mut self) -> Result<(), Wrong> {
+        let action = if self.scene.one_in(2) { Action::Retype } else { self.scene.choose(&CHECKING) };
+        let mut seen = vec![SqlState::DEPENDENT_OBJECTS, SqlState::FEATURE_NOT_SUPPORTED];
+        for _ in 0..3 * TRIES {
+            if let Some((change, Err(states))) = self.draw_once(action)
+                && let [state] = states[..]
+                && !seen.contains(&state)
+            {
+                seen.push(state);
+                self.attempt(&change.template(&self.model), Err(states))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Prefers changes that succeed, or that fail for a single reason: an engine that overlooks one of two would still fail.
     fn draw_for(&mut self, action: Action) -> Option<(Change, Outcome)> {
         (0..TRIES).find_map(|_| {
-            let mut generator = self.generator(None);
-            generator.table = generator.any(&Kind::Table);
-            let change = generator.change(action)?;
-            let outcome = change.outcome(&self.model)?;
+            let (change, outcome) = self.draw_once(action)?;
             let rarity = match &outcome {
                 Ok(after) if *after == self.model && !matches!(change, Change::Maintain(_)) => return None,
                 // What is left would be too poor for the later changes.
@@ -281,46 +331,6 @@ impl Dialogue<'_> {
             }
         }
         self.run("COMMIT")
-    }
-
-    /// A change that succeeds and writes, so that its commit is validated.
-    fn contender(&mut self) -> (Change, Model) {
-        loop {
-            if let (change, Ok(after)) = self.draw()
-                && !matches!(change, Change::Maintain(_) | Change::Set(..) | Change::Replace { .. })
-            {
-                return (change, after);
-            }
-        }
-    }
-
-    /// What a change that was drawn for the present model makes of a later one, if it still succeeds.
-    fn replay(&self, change: &Change, later: &Model) -> Option<Model> {
-        let finds_all = Id::all_in(&change.template(&self.model)).all(|id| later.objects.contains_key(&id));
-        if finds_all { change.outcome(later)?.ok() } else { None }
-    }
-
-    /// The rival commits between the client's change and its commit. Prefers two changes that must not both commit.
-    fn race(&mut self) -> Result<(), Wrong> {
-        let (own, after_own) = self.contender();
-        let (other, after_other, after_both) = loop {
-            let (other, after_other) = self.contender();
-            let after_both = self.replay(&own, &after_other).or_else(|| self.replay(&other, &after_own));
-            if after_both.is_none() || self.scene.one_in(TRIES) {
-                break (other, after_other, after_both);
-            }
-        };
-        self.begin()?;
-        self.run(&own.template(&self.model))?;
-        self.rival.set_up(&self.model.render(&other.template(&self.model)))?;
-        match (self.ask("COMMIT"), after_both) {
-            (Ok(_), Some(after_both)) => self.advance(after_both),
-            (answer, _) => {
-                let conflicts = answer.is_err_and(|state| state == SqlState::SERIALIZATION_FAILURE.code());
-                self.client.check(conflicts, || "a conflict with the change of the other client".into())?;
-                self.advance(after_other)
-            }
-        }
     }
 
     /// Takes a new model, and reads the tables that differ in it. A later rewrite could repair a wrong row or entry.
