@@ -60,6 +60,8 @@ pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
     ensure!(project.root.join(&options.within).exists(), "--within: the project has no {}", options.within.display());
     let drawn = draw(candidates(project, &options.within)?, options);
     let tree = copy_with(project, &drawn)?;
+// The checkout may change during the build and the hunt.
+let sources: Vec<String> = drawn.iter().map(|(file, _)| project.source(file)).collect::<Result<_, _>>()?;
     let mut cargo = project.cargo(&tree, "build");
     cargo.args(["--profile", &project.profile, "-p", "sim"]).env("CARGO_INCREMENTAL", "0");
     let programs = project::build(&mut cargo)?;
@@ -74,7 +76,7 @@ pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
         loop {
             let Some(&number) = reached.get(next.fetch_add(1, Ordering::Relaxed)) else { return Ok(mutants) };
             let (file, Site { line, bytes, mistake }) = drawn[number].clone();
-            let code = project.source(&file)?[bytes].split_whitespace().collect::<Vec<_>>().join(" ");
+            let code = sources[number][bytes].split_whitespace().collect::<Vec<_>>().join(" ");
             let mutant = Mutant { number, file, line, code, mistake, fate: hunter.hunt(number)? };
             progress.aside(|| eprintln!("{}", mutant.line()));
             progress.advance(1);

@@ -52,23 +52,24 @@ pub fn mutate(source: &str, mut sites: Vec<(usize, &Site)>) -> String {
     sites.sort_by_key(|(_, site)| site.bytes.start);
     let (mut mutated, mut from) = (String::new(), 0);
     for (number, Site { bytes, mistake, .. }) in sites {
+        // `bool::from` stands for parentheses, of which the compiler would warn hundreds of times.
         let once = |value: String| {
-            format!("({{ static ONCE: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| {value}); *ONCE }})")
+            format!("bool::from({{ static ONCE: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| {value}); *ONCE }})")
         };
         let is_on = once(format!("::std::env::var(\"{SWITCH}\").is_ok_and(|number| number == \"{number}\")"));
         let tell = once(format!("{{ eprintln!(\"{REACHED}{number}\"); true }}"));
-        let on = format!("({tell} && {is_on})");
+        let on = format!("bool::from({tell} && {is_on})");
         let code = &source[bytes.clone()];
         mutated.push_str(&source[from..bytes.start]);
         let switched = match mistake {
-            Mistake::NegatedCondition => format!("({on} != ({code}))"),
+            Mistake::NegatedCondition => format!("bool::from({on} != ({code}))"),
             // It makes a difference only where the condition has the other value.
             Mistake::DroppedCondition { value } => {
                 format!(
-                    "(if {is_on} {{ {value} }} else if ({code}) == {value} {{ {value} }} else {{ {tell} != {value} }})"
+                    "bool::from(if {is_on} {{ {value} }} else if ({code}) == {value} {{ {value} }} else {{ {tell} != {value} }})"
                 )
             }
-            Mistake::OffByOne { becomes } => format!("(if {on} {{ {becomes} }} else {{ {code} }})"),
+            Mistake::OffByOne { becomes } => format!("bool::from(if {on} {{ {becomes} }} else {{ {code} }})"),
             Mistake::SkippedCall => format!("if !{on} {{ {code} }}"),
         };
         mutated.push_str(&switched);
