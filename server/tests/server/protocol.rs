@@ -654,3 +654,46 @@ fn a_prepared_statement_fails_once_its_columns_have_changed() {
     let error = replies.find_map(|reply| if let Reply::ErrorResponse(error) = reply { Some(error) } else { None });
     assert!(error.unwrap().fields.contains(&(b'R', "RevalidateCachedQuery".into())));
 }
+
+#[test]
+fn the_commit_within_discard_all_does_not_save_a_later_cursor() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    let statements = ["DISCARD ALL", "SELECT 1", "DECLARE c CURSOR WITH HOLD FOR VALUES (1)", "SELECT 1 / 0"];
+    let batch = statements.map(|sql| messages![parse("", sql), bind("", &[], &[]), execute("", 0)].to_vec());
+    let told = raw.ask(&[batch.concat(), messages![Sync::new()].to_vec()].concat());
+    assert!(told.contains("[DECLARE CURSOR]") && told.ends_with("ERROR:22012 Idle"), "{told}");
+    assert_eq!(raw.value("FETCH c"), "34000");
+}
+
+#[test]
+fn a_described_read_of_the_past_outlives_the_transaction_that_it_ends() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    raw.value("CREATE TABLE t (a int); INSERT INTO t VALUES (7)");
+    std::thread::sleep(Duration::from_millis(5));
+    let past = format!("SELECT a FROM t AS OF SYSTEM TIME '{}'", raw.value("SELECT now()"));
+    std::thread::sleep(Duration::from_millis(5));
+    let told = raw.ask(&messages![
+        parse("", "SELECT count(*) FROM t"),
+        bind("", &[], &[]),
+        execute("", 0),
+        parse("", &past),
+        bind("", &[], &[]),
+        describe(b'P', ""),
+        execute("", 0),
+        Sync::new(),
+    ]);
+    assert!(told.ends_with("\"7\" [SELECT 1] Idle"), "{told}");
+}
+
+#[test]
+fn a_listener_is_notified_after_the_rest_of_a_failed_copy() {
+    let server = Running::start();
+    let [(mut listener, _), (mut other, _)] = [(); 2].map(|()| Raw::session(&server));
+    listener.value("LISTEN news");
+    let rest = CopyData::new(Bytes::from_static(b"1\n"));
+    assert_eq!(listener.ask(&messages![query("COPY missing FROM STDIN"), rest]), "ERROR:42P01 Idle");
+    other.value("NOTIFY news");
+    assert_eq!(tell(listener.next().as_ref()), "NotificationResponse");
+}
