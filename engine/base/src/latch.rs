@@ -82,14 +82,18 @@ impl<T> Latch<T> {
     /// If a thread has panicked while it changed the content.
     pub fn read(&self) -> impl Deref<Target = T> {
         let turn = self.turns.take(|| matches!(self.content.try_read(), Err(WouldBlock)));
-        turn.guard(self.content.try_read().or_else(|_| self.wait(|| self.content.read())).expect(IN_DOUBT))
+        turn.guard(
+            self.content.try_read().map_err(drop).or_else(|()| self.wait(|| self.content.read())).expect(IN_DOUBT),
+        )
     }
 
     /// # Panics
     /// As [`Latch::read`].
     pub fn write(&self) -> Exclusive<'_, T> {
         let turn = self.turns.take(|| matches!(self.content.try_write(), Err(WouldBlock)));
-        Exclusive(turn.guard(self.content.try_write().or_else(|_| self.wait(|| self.content.write())).expect(IN_DOUBT)))
+        // The error of a poisoned lock holds that lock, so it must be dropped before the wait.
+        let locked = self.content.try_write().map_err(drop).or_else(|()| self.wait(|| self.content.write()));
+        Exclusive(turn.guard(locked.expect(IN_DOUBT)))
     }
 }
 
@@ -108,5 +112,24 @@ impl<T> Deref for Exclusive<'_, T> {
 impl<T> DerefMut for Exclusive<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         &mut self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use super::Latch;
+
+    #[test]
+    #[should_panic = "a thread has panicked while it changed shared data"]
+    fn a_poisoned_latch_refuses_a_writer_instead_of_waiting_for_itself() {
+        let latch = Latch::new(0);
+        let change = || {
+            let _content = latch.write();
+            panic!("halfway through a change");
+        };
+        assert!(catch_unwind(AssertUnwindSafe(change)).is_err());
+        drop(latch.write());
     }
 }

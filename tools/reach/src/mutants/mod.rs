@@ -60,8 +60,8 @@ pub fn report(project: &Project, options: &Options) -> anyhow::Result<Report> {
     ensure!(project.root.join(&options.within).exists(), "--within: the project has no {}", options.within.display());
     let drawn = draw(candidates(project, &options.within)?, options);
     let tree = copy_with(project, &drawn)?;
-// The checkout may change during the build and the hunt.
-let sources: Vec<String> = drawn.iter().map(|(file, _)| project.source(file)).collect::<Result<_, _>>()?;
+    // The checkout may change during the build and the hunt.
+    let sources: Vec<String> = drawn.iter().map(|(file, _)| project.source(file)).collect::<Result<_, _>>()?;
     let mut cargo = project.cargo(&tree, "build");
     cargo.args(["--profile", &project.profile, "-p", "sim"]).env("CARGO_INCREMENTAL", "0");
     let programs = project::build(&mut cargo)?;

@@ -54,7 +54,9 @@ pub fn mutate(source: &str, mut sites: Vec<(usize, &Site)>) -> String {
     for (number, Site { bytes, mistake, .. }) in sites {
         // `bool::from` stands for parentheses, of which the compiler would warn hundreds of times.
         let once = |value: String| {
-            format!("bool::from({{ static ONCE: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| {value}); *ONCE }})")
+            format!(
+                "bool::from({{ static ONCE: ::std::sync::LazyLock<bool> = ::std::sync::LazyLock::new(|| {value}); *ONCE }})"
+            )
         };
         let is_on = once(format!("::std::env::var(\"{SWITCH}\").is_ok_and(|number| number == \"{number}\")"));
         let tell = once(format!("{{ eprintln!(\"{REACHED}{number}\"); true }}"));
