@@ -18,7 +18,12 @@ use engine::raft::{self, Role};
 use engine::sql::Output;
 use engine::sql::monitor::NodeFacts;
 use engine::storage::Memory;
+use engine::workers::Workers;
 use engine_postgres::{Call, Response};
+
+use crate::hardware::draw::{Dice, Draw as _};
+use crate::host::stacks;
+use crate::orrery::workers::Interleaved;
 
 const SOUND: &str = "a node in memory has no faults";
 /// No statement of a dialogue waits for another session, so none needs nearly so many ticks.
@@ -38,6 +43,8 @@ pub struct SingleNode {
     pub numbers: Arc<AtomicU64>,
     /// How often jobs still pause undisturbed, and what happens in each later pause.
     pub interruption: Option<(usize, Interruption)>,
+    /// Decide the order in which the workers of a job take turns. Without dice, jobs get no workers.
+    pub worker_turns: Option<Dice>,
     /// The knobs that were changed for this node, with the values that they get back.
     knobs: Vec<(&'static Knob, usize)>,
 }
@@ -56,7 +63,7 @@ impl SingleNode {
         node.tell_time(TIME_MS);
         node.cache_results(result_cache_bytes);
         let mut host =
-            Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), interruption: None, knobs };
+            Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), interruption: None, worker_turns: None, knobs };
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
             host.run_turns(None);
@@ -89,7 +96,7 @@ impl SingleNode {
 
     /// Goes on until the node has nothing to do.
     fn run_turns(&mut self, mut parts: Option<&mut VecDeque<Output>>) -> Option<Response> {
-        let Self { node, ready, interruption, .. } = self;
+        let Self { node, ready, interruption, worker_turns, .. } = self;
         let (mut response, mut has_work) = (None, true);
         while has_work {
             has_work = node.ready(ready).expect(SOUND) || !ready.jobs.is_empty() || node.wants_facts();
@@ -105,14 +112,16 @@ impl SingleNode {
                     (_, Some((pauses, _))) => *pauses -= 1,
                     (_, None) => {}
                 };
+                let workers = worker_turns.as_mut().map(|turns| Interleaved { dice: Dice::of([turns.draw(), 0, 0, 0]).into(), stack_bytes: stacks::ANY_STATEMENT, pause: &pause });
+                let workers = workers.as_ref().map(|workers| workers as &dyn Workers<_>);
                 let done = match &mut parts {
-                    None => job.run(&replica, &pause),
+                    None => job.run_on(workers, &replica, None, &pause, None),
                     Some(parts) => {
                         let mut take = |part| {
                             parts.push_back(part);
                             ControlFlow::Continue(())
                         };
-                        job.run_with(&replica, None, &pause, Some(&mut take))
+                        job.run_on(workers, &replica, None, &pause, Some(&mut take))
                     }
                 };
                 node.step(Input::Done(Box::new(done))).expect(SOUND);

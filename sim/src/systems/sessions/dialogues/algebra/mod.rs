@@ -39,6 +39,7 @@ use self::tables::{DOCUMENTS, SMALLEST};
 use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
 use crate::hardware::disk::{DiskOptions, SimDisk};
+use crate::hardware::draw::{Dice, Draw as _};
 use crate::orrery::{NodeDisk, encryption};
 use crate::systems::sessions::client::{Client, bind, execute, parse, query};
 use crate::systems::sessions::said::Wrong;
@@ -110,7 +111,7 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
         match scene.below(24) {
             0..4 if done == 0 => converse(scene, steps, focus),
             4 => {
-                scene.start_node();
+                scene.start_node().borrow_mut().worker_turns = Some(Dice::of([scene.cuts.draw(), 0, 0, 0]));
                 converse(scene, steps, focus)
             }
             // The scenario's store with its tiny buffers, and the step checks, would take half of the time.

@@ -43,7 +43,7 @@ const KNOBS: [(&str, &[usize]); 19] = [
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
 ];
 
-/// Runs all parts of a parallel query, one after the other. The system `servers` interleaves them.
+/// Runs all parts of a parallel query, one after the other. Only on a node can workers pause and take turns.
 pub struct OneWorker;
 
 impl<T> Workers<T> for OneWorker {
