@@ -16,7 +16,7 @@ use std::sync::LazyLock;
 use crate::systems::sessions::scene::Scene;
 
 const TEXT: &str =
-    concat!(include_str!("setup.grammar"), include_str!("relations.grammar"), include_str!("calculations.grammar"));
+    concat!(include_str!("setup.grammar"), include_str!("relations.grammar"), include_str!("definitions.grammar"), include_str!("calculations.grammar"));
 
 static RULES: LazyLock<BTreeMap<String, Vec<String>>> = LazyLock::new(|| {
     let mut rules = vec![("nothing".to_owned(), vec![String::new()])];
@@ -35,7 +35,10 @@ static RULES: LazyLock<BTreeMap<String, Vec<String>>> = LazyLock::new(|| {
         let (_, alternatives) = rules.last_mut().expect("there is a rule");
         alternatives.extend(std::iter::repeat_n(text.to_owned(), weight));
     }
-    rules.into_iter().collect()
+    let count = rules.len();
+    let by_name: BTreeMap<_, _> = rules.into_iter().collect();
+    assert_eq!(by_name.len(), count, "each rule has a name of its own");
+    by_name
 });
 
 /// The same request in the words of each database.
