@@ -62,8 +62,14 @@ impl SingleNode {
         let mut node = Node::open(config, disk, 0, |_| Ok(Memory::new())).expect(SOUND);
         node.tell_time(TIME_MS);
         node.cache_results(result_cache_bytes);
-        let mut host =
-            Self { node, ready: Ready::default(), numbers: Arc::new(AtomicU64::new(1)), interruption: None, worker_turns: None, knobs };
+        let mut host = Self {
+            node,
+            ready: Ready::default(),
+            numbers: Arc::new(AtomicU64::new(1)),
+            interruption: None,
+            worker_turns: None,
+            knobs,
+        };
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
             host.run_turns(None);
@@ -112,7 +118,11 @@ impl SingleNode {
                     (_, Some((pauses, _))) => *pauses -= 1,
                     (_, None) => {}
                 };
-                let workers = worker_turns.as_mut().map(|turns| Interleaved { dice: Dice::of([turns.draw(), 0, 0, 0]).into(), stack_bytes: stacks::ANY_STATEMENT, pause: &pause });
+                let workers = worker_turns.as_mut().map(|turns| Interleaved {
+                    dice: Dice::of([turns.draw(), 0, 0, 0]).into(),
+                    stack_bytes: stacks::ANY_STATEMENT,
+                    pause: &pause,
+                });
                 let workers = workers.as_ref().map(|workers| workers as &dyn Workers<_>);
                 let done = match &mut parts {
                     None => job.run_on(workers, &replica, None, &pause, None),

@@ -58,12 +58,14 @@ pub enum Topic {
     Writes,
     Migrations,
     Operators,
+    Caches,
 }
 
 impl Topic {
     /// How often a seed draws each topic. The topics with the most states and the most code behind them get the most time.
     pub(super) const WEIGHTS: &[(Self, u64)] = &[
         (Self::Algebra, 5),
+        (Self::Caches, 3),
         (Self::Constraints, 8),
         (Self::Copy, 5),
         (Self::Cursors, 2),
@@ -92,6 +94,7 @@ impl Topic {
     /// Also names the anomaly of a wrong answer.
     pub(super) fn name(self) -> &'static str {
         match self {
+            Self::Caches => "caches",
             Self::Constraints => "constraints",
             Self::Copy => "copy",
             Self::Cursors => "cursors",
@@ -122,6 +125,7 @@ impl Topic {
     /// Holds a dialogue, up to the first wrong answer.
     pub(super) fn hold(self, scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         let hold: fn(&mut Scene, u8) -> Result<(), Wrong> = match self {
+            Self::Caches => operators::caches::hold,
             Self::Constraints => constraints::hold,
             Self::Copy => copy::hold,
             Self::Cursors => |scene, steps| session::hold(scene, steps, Some(Feature::Cursors)),

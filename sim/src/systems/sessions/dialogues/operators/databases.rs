@@ -98,6 +98,6 @@ impl<S: Storage> Side<S> {
     }
 }
 
-fn unexpected(sql: &str, failure: &Failure) -> Wrong {
+pub fn unexpected(sql: &str, failure: &Failure) -> Wrong {
     Wrong { message: format!("a valid statement has failed: {failure}"), evidence: vec![sql.to_owned()] }
 }

@@ -15,8 +15,13 @@ use std::sync::LazyLock;
 
 use crate::systems::sessions::scene::Scene;
 
-const TEXT: &str =
-    concat!(include_str!("setup.grammar"), include_str!("relations.grammar"), include_str!("definitions.grammar"), include_str!("calculations.grammar"));
+const TEXT: &str = concat!(
+    include_str!("setup.grammar"),
+    include_str!("relations.grammar"),
+    include_str!("definitions.grammar"),
+    include_str!("calculations.grammar"),
+    include_str!("caches.grammar")
+);
 
 static RULES: LazyLock<BTreeMap<String, Vec<String>>> = LazyLock::new(|| {
     let mut rules = vec![("nothing".to_owned(), vec![String::new()])];

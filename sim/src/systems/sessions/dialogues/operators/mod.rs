@@ -8,6 +8,7 @@
 //! The topic `algebra` judges such plain queries on small integers by a model. So no model is needed here, and a new kind of
 //! query is one more line of a [grammar].
 
+pub mod caches;
 mod databases;
 mod grammar;
 mod scale;
