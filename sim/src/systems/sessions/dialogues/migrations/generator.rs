@@ -37,7 +37,7 @@ pub struct Generator<'a> {
     pub model: &'a Model,
     /// The table to change.
     pub table: Option<Id>,
-    /// Of an object or a row. A rollback does not reset it.
+    /// The last number that an object or a row got. A rollback does not reset it.
     pub last_number: &'a mut usize,
 }
 
@@ -142,7 +142,7 @@ impl Generator<'_> {
         self.pick(&rows).cloned()
     }
 
-    /// Mostly one that has its parents.
+    /// Most new rows satisfy the foreign keys of their table.
     pub fn new_row(&mut self) -> Option<Row> {
         let model = self.model;
         let mut row = Row { table: self.table?, number: self.number(), values: BTreeMap::new() };
@@ -155,12 +155,18 @@ impl Generator<'_> {
             row.set(column, value);
         }
         for key in model.parts(row.table).filter_map(|(_, part)| part.foreign_key()) {
-            let Some(parent) = self.old_row(key.table).filter(|_| !self.scene.one_in(4)) else { continue };
-            for (column, referenced) in key.columns.iter().zip(&key.referenced) {
-                row.set(*column, parent.get(*referenced));
+            if !self.scene.one_in(4) {
+                self.give_parent(&mut row, key);
             }
         }
         Some(row)
+    }
+
+    pub fn give_parent(&mut self, row: &mut Row, key: &ForeignKey) {
+        let Some(parent) = self.old_row(key.table) else { return };
+        for (column, referenced) in key.columns.iter().zip(&key.referenced) {
+            row.set(*column, parent.get(*referenced));
+        }
     }
 
     fn retype(&mut self) -> Option<Change> {

@@ -33,11 +33,13 @@ use crate::systems::sessions::client::{Client, query};
 use crate::systems::sessions::said::{Said, Wrong};
 use crate::systems::sessions::scene::{Scene, Store};
 
-/// With these, a table of a few rows can be large.
+/// With these, a table of a few rows counts as large, its changes spill, and a node stages their commits.
 const KNOBS: &[(&str, &[usize])] = &[
     ("ddl.small_table", &[0, 0, 60, 200, 1 << 16]),
     ("ddl.memory", &[0, 100, 1 << 15, 1 << 20]),
     ("ddl.index_step", &[0, 50, 1 << 16]),
+    ("mvcc.write_buffer", &[0, 400, 1 << 20, 1 << 20]),
+    ("node.commit_part", &[1, 200, 1 << 30]),
     ("spool.memory", &[0, 300, 1 << 20]),
 ];
 
@@ -80,13 +82,11 @@ const ALTERING: [(Action, usize); 15] = [
     (Action::Maintain, 4),
 ];
 
-/// The actions that check the rows. A foreign key has two tables to check, and is the hardest to satisfy.
-const CHECKING: [Action; 12] = [
+/// The actions that check the rows.
+const CHECKING: [Action; 10] = [
     Action::Create(Feature::Check),
     Action::Create(Feature::Column),
     Action::Create(Feature::Domain),
-    Action::Create(Feature::ForeignKey),
-    Action::Create(Feature::ForeignKey),
     Action::Create(Feature::ForeignKey),
     Action::Create(Feature::Index),
     Action::Create(Feature::Key),
@@ -117,9 +117,9 @@ struct Dialogue<'s> {
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let _knobs = Knobs::draw(scene, KNOBS);
     // A node caches plans, and the database of the universe has temporary files. One in memory is the fastest.
-    match scene.below(5) {
-        0 => _ = scene.start_node(),
-        1 => {}
+    match scene.below(8) {
+        0 | 1 => _ = scene.start_node(),
+        2 => {}
         _ => scene.database = empty_database(),
     }
     let takes_locks = scene.one_in(3);

@@ -219,7 +219,7 @@ impl Model {
         }
     }
 
-    fn is_orphan(&self, key: &ForeignKey, row: &Row) -> bool {
+    pub fn is_orphan(&self, key: &ForeignKey, row: &Row) -> bool {
         let values = || key.columns.iter().map(|column| row.get(*column));
         if values().any(|value| value.is_none()) {
             return key.matches_fully && values().any(|value| value.is_some());

@@ -81,7 +81,7 @@ impl Dialogue<'_> {
     }
 
     fn ask_twin(&mut self, probes: &[String]) -> Result<Vec<Answer>, Wrong> {
-        let _plain = Knobs::draw(self.scene, &[("check.skip", &[1]), ("executor.batch", &[1024])]);
+        let _plain = Knobs::set([("check.skip", 1), ("executor.batch", 1024)]);
         self.scene.node = None;
         self.scene.database = empty_database();
         let mut twin = self.scene.connect(&[("implicit_locks", "off")])?;
