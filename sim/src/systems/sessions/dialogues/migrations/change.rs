@@ -78,6 +78,14 @@ impl Change {
         if !after.is_well_formed() {
             return None;
         }
+        // Unlike in PostgreSQL, a routine can neither leave its overloads nor join others.
+        if let Self::Rename(id, _) | Self::Move { id, .. } = self {
+            if before.is_overloaded(*id) {
+                errors.push(SqlState::FEATURE_NOT_SUPPORTED);
+            } else if after.is_overloaded(*id) {
+                errors.extend(DUPLICATES);
+            }
+        }
         if after.has_duplicate_name() {
             errors.extend(DUPLICATES);
         }
@@ -155,6 +163,14 @@ impl Model {
         self.objects.insert(id, Rc::new(object.clone()));
         match &object.kind {
             Kind::Column(_) => self.fill(id),
+            // PostgreSQL refuses OWNED BY if the table has another owner than the sequence.
+            Kind::Sequence
+                if self
+                    .ancestors(id)
+                    .any(|of| self[of].kind == Kind::Table && self[of].attributes.contains_key(&Attribute::Owner)) =>
+            {
+                return None;
+            }
             Kind::Identity => self.edit_column(object.parent).is_required = true,
             Kind::Index(index) if index.role == Role::Primary => {
                 for column in index.key()? {

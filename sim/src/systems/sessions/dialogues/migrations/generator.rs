@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::OWNER;
 use super::change::{Change, Conversion};
 use super::expression::VALUES;
 use super::model::{Model, Row};
@@ -24,6 +25,7 @@ pub enum Action {
     Adopt,
     Replace,
     Set,
+    SetOwner,
     Truncate,
     Together,
     Insert,
@@ -117,6 +119,12 @@ impl Generator<'_> {
             }
             Action::Replace => Change::Replace { function: self.function()?, divisor: 3 + self.scene.below(VALUES) },
             Action::Set => self.set_attribute()?,
+            Action::SetOwner => {
+                let id =
+                    self.find(|object| object.kind == Kind::Schema || model[object.parent].kind == Kind::Schema)?;
+                let owner = self.scene.choose(&[OWNER, OWNER, "orrery"]);
+                Change::Set(id, Attribute::Owner, format!("{} OWNER TO {owner}", model.alter(id)))
+            }
             Action::Truncate => {
                 let tables = self.some(&model.tables())?;
                 Change::Truncate { tables, cascades: self.scene.one_in(2), restarts: self.scene.one_in(2) }

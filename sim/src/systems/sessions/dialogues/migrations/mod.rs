@@ -60,11 +60,11 @@ const BUILDING: [(Action, usize, usize); 16] = [
     (Action::Create(Feature::View), 3, 3),
     (Action::Create(Feature::Trigger), 4, 3),
     (Action::Create(Feature::Policy), 3, 4),
-    (Action::Create(Feature::Routine), 2, 5),
+    (Action::Create(Feature::Routine), 3, 4),
 ];
 
 /// The other actions, with their weights.
-const ALTERING: [(Action, usize); 15] = [
+const ALTERING: [(Action, usize); 16] = [
     (Action::Drop, 14),
     (Action::Rename, 10),
     (Action::Move, 3),
@@ -75,6 +75,7 @@ const ALTERING: [(Action, usize); 15] = [
     (Action::Adopt, 2),
     (Action::Replace, 1),
     (Action::Set, 6),
+    (Action::SetOwner, 3),
     (Action::Truncate, 2),
     (Action::Together, 4),
     (Action::Update, 3),
@@ -95,6 +96,9 @@ const CHECKING: [Action; 10] = [
     Action::Together,
     Action::Validate,
 ];
+
+/// The role to which objects are given.
+const OWNER: &str = "migrator";
 
 const ROUNDS_PER_STEP: usize = 3;
 const STEPS_PER_TWIN: u8 = 8;
@@ -128,12 +132,14 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let rival = scene.connect(&[("implicit_locks", "off")])?;
     let model = Model { deletes_cascade: scene.one_in(2), ..Model::default() };
     let mut dialogue = Dialogue { scene, client, rival, model, actions: Vec::new(), last_number: 0 };
+    create_owner(&mut dialogue.client)?;
     dialogue.build()?;
     for step in 1..=steps {
         for _ in 0..ROUNDS_PER_STEP {
             match dialogue.scene.below(16) {
                 0..3 => dialogue.transaction()?,
                 3..7 if !takes_locks => dialogue.race()?,
+                7 if dialogue.scene.one_in(3) => dialogue.temporary_copy()?,
                 7 => dialogue.vacuum()?,
                 _ => dialogue.single_change()?,
             }
@@ -147,8 +153,15 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     for schema in dialogue.model.ids(|object| object.kind == Kind::Schema) {
         dialogue.run(&format!("DROP SCHEMA {schema} CASCADE"))?;
     }
+    // This fails if a dropped object has left its owner in the catalog.
+    dialogue.run(&format!("DROP ROLE {OWNER}"))?;
     dialogue.rival.hang_up()?;
     dialogue.client.hang_up()
+}
+
+/// It is a superuser, because the model does not know what a view or an index may do with the privileges of its owner.
+fn create_owner(client: &mut Client) -> Result<(), Wrong> {
+    client.set_up(&format!("CREATE ROLE {OWNER} SUPERUSER"))
 }
 
 fn empty_database() -> Database<Store> {
@@ -306,6 +319,17 @@ impl Dialogue<'_> {
     fn vacuum(&mut self) -> Result<(), Wrong> {
         self.run("VACUUM")?;
         self.model.tables().into_iter().try_for_each(|table| self.audit(table, 1))
+    }
+
+    /// A temporary copy of a table has the same name, and uses the same objects. When it ends, it must neither take these with it
+    /// nor keep them from being dropped.
+    fn temporary_copy(&mut self) -> Result<(), Wrong> {
+        let Some(table) = self.generator(None).any(&Kind::Table) else { return Ok(()) };
+        let name = self.model[table].name.clone();
+        let end = self.scene.choose(&[" ON COMMIT DROP", "; DISCARD TEMP"]);
+        self.run(&format!("CREATE TEMPORARY TABLE {name} (LIKE {table} INCLUDING ALL){end}"))?;
+        self.attempt(&format!("SELECT * FROM pg_temp.{name}"), Err(vec![SqlState::UNDEFINED_TABLE]))?;
+        self.audit(table, 1)
     }
 
     fn begin(&mut self) -> Result<(), Wrong> {

@@ -145,12 +145,21 @@ impl Model {
         index.keys.iter().map(|key| key.evaluate(self, row).filter(|_| belongs)).collect()
     }
 
+    pub fn is_overloaded(&self, id: Id) -> bool {
+        let Object { name, parent, kind, .. } = &self[id];
+        kind.signature().is_some() && self.parts(*parent).any(|(other, _)| other != id && self[other].name == *name)
+    }
+
     pub fn has_duplicate_name(&self) -> bool {
         let mut names = BTreeSet::new();
         self.all().any(|(id, object)| {
             let is_in_schema = matches!(object.kind, Kind::Sequence | Kind::Identity)
                 || object.kind.index().is_some_and(|index| index.role != Role::Primary);
-            !names.insert((if is_in_schema { self.schema_of(id) } else { object.parent }, &object.name))
+            !names.insert((
+                if is_in_schema { self.schema_of(id) } else { object.parent },
+                &object.name,
+                object.kind.signature(),
+            ))
         })
     }
 

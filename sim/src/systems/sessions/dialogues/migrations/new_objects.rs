@@ -77,8 +77,7 @@ impl Generator<'_> {
         let (word, count) = match kind {
             Kind::Schema => return format!("migrated{}", self.scene.below(3)),
             Kind::Label(_) => return format!("'l{}'", self.scene.below(7)),
-            // Two of one name would be overloads.
-            Kind::Routine(_) => return format!("routine{}", self.number()),
+            Kind::Routine { .. } => ("routine", 2),
             Kind::Function { .. } => ("f", 3),
             Kind::TriggerFunction => ("fire", 3),
             Kind::Enum | Kind::Domain(_) => ("type", 5),
@@ -220,7 +219,7 @@ impl Generator<'_> {
         Some(Kind::View { query: branches.join(" UNION "), is_materialized: self.scene.one_in(3) })
     }
 
-    /// A trigger gives some warnings, by whose number it differs from most others.
+    /// A trigger raises one to three warnings, so their number hints at which triggers have fired.
     fn trigger(&mut self, function: Id) -> Option<Kind> {
         let table = self.table?;
         let columns = self.model.writable_columns(table);
@@ -261,8 +260,8 @@ impl Generator<'_> {
         let (first, second, result) = (any_type()?, any_type()?, any_type()?);
         let default =
             if self.model[second].kind == Kind::Enum { self.default_for(Type::Enum(second)) } else { Source::Nothing };
-        Some(Kind::Routine(format!(
-            "(a {first}, b {second}{default}) RETURNS {result} LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'"
-        )))
+        let definition =
+            format!("(a {first}, b {second}{default}) RETURNS {result} LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'");
+        Some(Kind::Routine { signature: [first, second], definition })
     }
 }

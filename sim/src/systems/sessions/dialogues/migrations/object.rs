@@ -31,7 +31,7 @@ pub struct Object {
     /// What it is a part of. For a sequence, that can be a column.
     pub parent: Id,
     pub kind: Kind,
-    /// The last statement that has set each.
+    /// For each attribute, the last statement that has set it.
     pub attributes: BTreeMap<Attribute, String>,
 }
 
@@ -39,6 +39,7 @@ pub struct Object {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Attribute {
     Comment,
+    Owner,
     Privileges,
     Options,
     NextValue,
@@ -74,8 +75,11 @@ pub enum Kind {
     },
     Trigger(String),
     Policy(String),
-    /// A function with other objects among its parameters.
-    Routine(String),
+    /// A function whose parameters have other objects as their types. Only routines are overloaded.
+    Routine {
+        signature: [Id; 2],
+        definition: String,
+    },
 }
 
 #[derive(Clone, PartialEq)]
@@ -179,6 +183,10 @@ impl Kind {
 
     pub fn foreign_key(&self) -> Option<&ForeignKey> {
         if let Self::ForeignKey(key) = self { Some(key) } else { None }
+    }
+
+    pub fn signature(&self) -> Option<[Id; 2]> {
+        if let Self::Routine { signature, .. } = self { Some(*signature) } else { None }
     }
 
     pub fn is_generated(&self) -> bool {

@@ -76,7 +76,7 @@ impl Kind {
     pub fn keyword(&self) -> &'static str {
         match self {
             Self::Schema => "SCHEMA",
-            Self::Function { .. } | Self::TriggerFunction | Self::Routine(_) => "FUNCTION",
+            Self::Function { .. } | Self::TriggerFunction | Self::Routine { .. } => "FUNCTION",
             Self::Enum => "TYPE",
             Self::Label(_) => "VALUE",
             Self::Domain(_) => "DOMAIN",
@@ -111,7 +111,7 @@ impl Kind {
             Self::Check { condition, is_valid } => format!("CHECK ({condition}){}", when(!is_valid, " NOT VALID")),
             Self::ForeignKey(key) => key.to_string(),
             Self::View { query, .. } => format!("AS {query}"),
-            Self::Trigger(text) | Self::Policy(text) | Self::Routine(text) => text.clone(),
+            Self::Trigger(text) | Self::Policy(text) | Self::Routine { definition: text, .. } => text.clone(),
         }
     }
 }
@@ -135,6 +135,7 @@ impl Model {
     pub fn subject(&self, id: Id) -> String {
         let Object { parent, kind, .. } = &self[id];
         match kind {
+            Kind::Routine { signature, .. } => format!("FUNCTION {id}({})", list(signature)),
             Kind::Column(_) => format!("COLUMN {parent}.{id}"),
             _ if kind.is_part() => format!("{} {id} ON {parent}", kind.keyword()),
             _ => format!("{} {id}", kind.keyword()),
@@ -181,7 +182,7 @@ impl Model {
         let Object { parent, kind, .. } = &self[id];
         match kind {
             Kind::Identity => format!("{} DROP IDENTITY", self.alter(*parent)),
-            Kind::Trigger(_) | Kind::Policy(_) => format!("DROP {}", self.subject(id)),
+            Kind::Trigger(_) | Kind::Policy(_) | Kind::Routine { .. } => format!("DROP {}", self.subject(id)),
             _ if kind.is_part() => format!("{} DROP {} {id}{cascade}", self.alter(*parent), kind.keyword()),
             _ => format!("DROP {} {}{cascade}", kind.keyword(), list(targets)),
         }

@@ -10,7 +10,7 @@ use super::model::{Model, Row};
 use super::new_objects::Feature;
 use super::object::{Column, Id, Kind, Source, Type};
 use super::sql::list;
-use super::{Answer, Dialogue, ask, empty_database};
+use super::{Answer, Dialogue, ask, create_owner, empty_database};
 use crate::systems::sessions::dialogues::direct::Knobs;
 use crate::systems::sessions::said::Wrong;
 
@@ -20,7 +20,7 @@ const WRITES: usize = 8;
 const CATALOG: [(Feature, &str); 8] = [
     (
         Feature::Table,
-        "SELECT relnamespace::regnamespace, relname, relkind, relacl, relpersistence, relrowsecurity, \
+        "SELECT relnamespace::regnamespace, relname, relkind, relowner::regrole, relacl, relpersistence, relrowsecurity, \
         obj_description(oid, 'pg_class'), pg_get_indexdef(oid) FROM pg_class WHERE relnamespace",
     ),
     (
@@ -44,12 +44,12 @@ const CATALOG: [(Feature, &str); 8] = [
     (Feature::Sequence, "SELECT * FROM pg_sequences WHERE schemaname::text::regnamespace"),
     (
         Feature::Routine,
-        "SELECT oid::regprocedure, pg_get_function_arguments(oid), prorettype::regtype, proacl, \
+        "SELECT oid::regprocedure, pg_get_function_arguments(oid), prorettype::regtype, proowner::regrole, proacl, \
         obj_description(oid, 'pg_proc') FROM pg_proc WHERE pronamespace",
     ),
     (
         Feature::Domain,
-        "SELECT oid::regtype, typbasetype::regtype, typnotnull, typdefault, obj_description(oid, 'pg_type') \
+        "SELECT oid::regtype, typbasetype::regtype, typowner::regrole, typnotnull, typdefault, obj_description(oid, 'pg_type') \
         FROM pg_type WHERE typtype IN ('d', 'e') AND typnamespace",
     ),
 ];
@@ -85,6 +85,7 @@ impl Dialogue<'_> {
         self.scene.node = None;
         self.scene.database = empty_database();
         let mut twin = self.scene.connect(&[("implicit_locks", "off")])?;
+        create_owner(&mut twin)?;
         twin.set_up(&self.model.render(&self.model.dump()))?;
         let answers = probes.iter().map(|probe| ask(&mut twin, &self.model.render(probe))).collect();
         twin.hang_up().map(|()| answers)
@@ -141,7 +142,7 @@ impl Dialogue<'_> {
     }
 }
 
-/// Of a constraint, or of the length of a column.
+/// Whether a write has violated a constraint, or the length of a column.
 fn is_violation(answer: &Answer) -> bool {
     answer.as_ref().is_err_and(|state| state.starts_with("23") || state == "22001")
 }
