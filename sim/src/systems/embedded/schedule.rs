@@ -43,6 +43,8 @@ pub(super) struct Schedule {
     disk: RefCell<Option<SimDisk>>,
     aim: Cell<Aim>,
     is_delayed: Cell<bool>,
+    /// How many threads are building an index or validating a constraint online.
+    pub online_builds: Cell<u8>,
     /// Whether an aimed fault has filled the disk in this life.
     pub was_full: Cell<bool>,
 }

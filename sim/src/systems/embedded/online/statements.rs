@@ -85,8 +85,7 @@ impl<'a> Statements<'a> {
         let object = self.object(focus);
         let is_index = matches!(object.kind, Kind::Index { .. });
         let is_online = self.below(10) < if is_index { 7 } else { 4 };
-        let result =
-            if is_online { self.run(&object.add(true)).map(drop) } else { self.add_in_transaction(object, is_index) };
+        let result = if is_online { self.add_online(object) } else { self.add_in_transaction(object, is_index) };
         match &result {
             Ok(()) => audit(self.session)?,
             // Another thread has dropped the constraint before its validation.
@@ -99,6 +98,26 @@ impl<'a> Statements<'a> {
             self.run(&object.remove())?;
         }
         result
+    }
+
+    fn add_online(&mut self, object: &Object) -> Result<(), Failure> {
+        self.schedule.online_builds.update(|builds| builds + 1);
+        let result = self.run(&object.add(true));
+        self.schedule.online_builds.update(|builds| builds - 1);
+        result.map(drop)
+    }
+
+    /// Locks rows and their index entries while an online build runs, so that its steps meet busy rows. Each transaction rolls
+    /// back, because its commit would add the entries that the build has missed.
+    pub fn obstruct_builds(&mut self) -> Result<(), Failure> {
+        while self.schedule.online_builds.get() > 0 && self.below(4) > 0 {
+            let filter = self.filter();
+            self.begin()?;
+            self.run(&format!("UPDATE child SET u = u + 100, v = v + 4, stamp = -stamp WHERE {filter}"))?;
+            self.schedule.delay();
+            self.run("ROLLBACK")?;
+        }
+        Ok(())
     }
 
     fn add_in_transaction(&mut self, object: &Object, is_index: bool) -> Result<(), Failure> {

@@ -52,8 +52,11 @@ impl Run {
             }),
             Action::Edit { seed, focus, alters, rolls_back, locks } => self.write(id, action, || {
                 set_locking(session, locks)?;
-                let difference =
-                    Statements::new(&self.machine, &self.schedule, session, id, seed).edit(focus, alters)?;
+                let mut statements = Statements::new(&self.machine, &self.schedule, session, id, seed);
+                if locks {
+                    statements.obstruct_builds()?;
+                }
+                let difference = statements.edit(focus, alters)?;
                 self.ledger.borrow_mut().differences.insert(id, difference);
                 self.end(session, rolls_back)
             }),

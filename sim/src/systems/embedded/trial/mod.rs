@@ -108,7 +108,7 @@ struct Trial {
     host: Host,
     steps: Swarm<Step>,
     store: Rc<Latch<Store>>,
-    /// That of the statement which the present step interrupts.
+    /// The snapshot of the statement that the present step interrupts.
     statement_snapshot: Option<Version>,
     history: History,
     /// Each session has the keys that it writes, and may have a transaction.

@@ -44,7 +44,7 @@ impl Trial {
         Ok(())
     }
 
-    /// Its spilled writes are gone, and another transaction may have their key space by now.
+    /// A transaction that has spilled into an earlier store must fail: its writes are gone, and another may have their key space.
     pub fn check_displaced(&mut self) -> Result<()> {
         let Some(mut txn) = self.displaced.clone() else { return Ok(()) };
         let mut store = self.store.write();
@@ -61,7 +61,7 @@ impl Trial {
         Ok(Store::new(storage)?)
     }
 
-    /// A receiver has had data of its own.
+    /// The receiver of a copy, which first has to remove data of its own.
     fn cleared_store(&mut self) -> Result<Store> {
         let mut store = self.cloned_store()?;
         while !store.clear_part(1 + scaled(&mut self.dice, 255) as usize)? {}
