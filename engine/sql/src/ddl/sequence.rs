@@ -57,6 +57,11 @@ impl Change<'_> {
     ) -> Result<()> {
         self.must_be_new(name)?;
         let (id, steps) = (self.new_id()?, Steps { increment: 1, min: 1, max: i64::MAX, cycles: false });
+        // As in PostgreSQL, it belongs to the owner of its table, whoever has added the column.
+        if let Some((table, _)) = owner {
+            let role = self.catalog().properties(table)?.owner;
+            self.change_properties(id, |properties| properties.owner = role)?;
+        }
         let sequence = Sequence {
             id,
             name: name.resolved(),

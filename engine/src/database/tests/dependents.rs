@@ -71,3 +71,12 @@ fn the_default_of_a_parameter_follows_its_label() {
         ("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'; SELECT f()", None),
     ]);
 }
+
+#[test]
+fn the_sequence_of_a_new_column_belongs_to_the_owner_of_the_table() {
+    check(&[
+        ("CREATE ROLE ann; CREATE TABLE t (a int); ALTER TABLE t OWNER TO ann", None),
+        ("ALTER TABLE t ADD b serial", None),
+        ("SET ROLE ann; ALTER SEQUENCE t_b_seq RESTART 5", None),
+    ]);
+}
