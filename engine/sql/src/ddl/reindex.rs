@@ -15,6 +15,7 @@ use crate::dml::hidden::complete_for;
 use crate::error::notice::Severity;
 use crate::error::{SqlState, fail};
 use crate::locking::{claim_table, unclaimed};
+use crate::names::QualifiedName;
 use crate::schema::{Index, Routine, Row, Table, row};
 use crate::syntax::ast::{Name, ObjectKind, Subject};
 use crate::system::Text;
@@ -105,7 +106,23 @@ impl Change<'_> {
 
     /// Names the indexes that call a routine which gets another body.
     pub(super) fn warn_of_outdated_indexes(&self, routine: &Routine) -> Result<()> {
-        for (_, object) in self.catalog().objects(Read::Data)? {
+        for name in self.indexes_calling(routine, Read::Data)? {
+            let text = format!("index {name:?} has the results of the old body: REINDEX it if they differ");
+            self.environment.variables().tell(Severity::Warning, text);
+        }
+        Ok(())
+    }
+
+    /// Fails if a new overload fits a call in an index better than the function whose results the index has.
+    pub(super) fn check_indexed_calls(&self, overload: &Routine) -> Result<()> {
+        let Some(name) = self.indexes_calling(overload, Read::Schema)?.pop() else { return Ok(()) };
+        let error = super::drop::dependent(format!("index {name:?} would call this new overload"));
+        Err(error.with_hint("drop the index first, and create it again afterwards").into())
+    }
+
+    fn indexes_calling(&self, routine: &Routine, read: Read) -> Result<Vec<QualifiedName>> {
+        let mut names = Vec::new();
+        for (_, object) in self.catalog().objects(read)? {
             let Object::Table(table) = object else { continue };
             for index in table.indexes.iter().filter(|index| stores_values(&table, index)) {
                 let mut calls_it = false;
@@ -113,13 +130,11 @@ impl Change<'_> {
                     calls_it |= self.calls(text, Text::Expression(&table), table.dialect, routine)?;
                 }
                 if calls_it {
-                    let name = table.name_of_part(&index.name);
-                    let text = format!("index {name:?} has the results of the old body: REINDEX it if they differ");
-                    self.environment.variables().tell(Severity::Warning, text);
+                    names.push(table.name_of_part(&index.name));
                 }
             }
         }
-        Ok(())
+        Ok(names)
     }
 }
 

@@ -113,6 +113,7 @@ impl Change<'_> {
         self.put_routine(&name, routine.id, Some(routine.clone()))?;
         if !overloads.is_empty() && overloads.iter().all(|old| old.id != routine.id) {
             self.check_new_overload(&name, &routine)?;
+            self.check_indexed_calls(&routine)?;
         }
         self.bind(|binder| binder.check_defaults(&routine))?;
         let checks = Value::from(self.environment.variables().text("check_function_bodies"));

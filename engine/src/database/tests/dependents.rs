@@ -80,3 +80,14 @@ fn the_sequence_of_a_new_column_belongs_to_the_owner_of_the_table() {
         ("SET ROLE ann; ALTER SEQUENCE t_b_seq RESTART 5", None),
     ]);
 }
+
+#[test]
+fn a_new_overload_cannot_take_over_an_index() {
+    let create = |of: &str| format!("CREATE FUNCTION f(x {of}) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1'");
+    check(&[
+        (&create("bigint"), None),
+        ("CREATE TABLE t (a int); CREATE INDEX ON t (f(a))", None),
+        (&create("int"), Some(SqlState::DEPENDENT_OBJECTS)),
+        (&create("text"), None),
+    ]);
+}
