@@ -9,17 +9,21 @@ use super::direct::Knobs;
 use crate::hardware::draw::chance;
 use crate::systems::sessions::scene::{Scene, Store};
 
-/// Moves seven of eight dialogues to an empty database in memory. Most of these skip the step checks, until the result is dropped.
-/// The choices leave the scene's dice alone, so the clients say the same in any case.
+/// Moves seven of eight dialogues to an empty database in memory. Most of these skip the step checks while the returned knobs live.
 pub fn move_by_chance(scene: &mut Scene) -> Option<Knobs> {
+    (move_keeping_checks(scene) && chance(&mut scene.cuts, 800_000)).then(|| Knobs::set([("check.skip", 1)]))
+}
+
+/// The same for the topics about conflicts and locks, where a wrong read set or claim seldom shows in an answer.
+/// Returns whether the dialogue has moved. Its clients say the same in either case.
+pub fn move_keeping_checks(scene: &mut Scene) -> bool {
     if chance(&mut scene.cuts, 125_000) {
-        return None;
+        return false;
     }
-    let knobs = chance(&mut scene.cuts, 800_000).then(|| Knobs::set([("check.skip", 1)]));
     let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
     scene.database = Database::on_any(Store::Memory(Memory::new()), options).expect("memory has no faults");
     if chance(&mut scene.cuts, 400_000) {
         scene.database.cache_results(1 << 16);
     }
-    knobs
+    true
 }

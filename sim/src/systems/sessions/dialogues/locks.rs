@@ -43,7 +43,7 @@ const STATEMENTS: [(&str, usize, Option<usize>); 13] = [
 ];
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    let _knobs = super::in_memory::move_by_chance(scene);
+    super::in_memory::move_keeping_checks(scene);
     let table = format!("rows{}", scene.id);
     let waits = [("implicit_locks", "on"), ("default_transaction_isolation", "read committed")];
     let (mut holder, mut other) = (scene.connect(&waits)?, scene.connect(&waits)?);

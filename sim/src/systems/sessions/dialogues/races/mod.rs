@@ -44,7 +44,7 @@ struct Race<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    let _knobs = super::in_memory::move_by_chance(scene);
+    super::in_memory::move_keeping_checks(scene);
     let mut bystander = scene.connect(&[("implicit_locks", "off"), ("enable_seqscan", "off")])?;
     let mut sessions: Vec<(Client, Option<Transaction>)> = Vec::new();
     for locking in scene.choose(&LOCKING).into_iter().take(2 + scene.below(2)) {
