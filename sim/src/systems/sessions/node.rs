@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use engine::disk::MemDisk;
-use engine::knob::{self, Knob};
 use engine::node::protocol::Request;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use engine::raft::{self, Role};
@@ -20,6 +19,8 @@ use engine::sql::monitor::NodeFacts;
 use engine::storage::Memory;
 use engine::workers::Workers;
 use engine_postgres::{Call, Response};
+
+use super::dialogues::direct::Knobs;
 
 use crate::hardware::draw::{Dice, Draw as _};
 use crate::host::stacks;
@@ -41,18 +42,17 @@ pub struct SingleNode {
     ready: Ready,
     /// The numbers of requests and transactions, which all connections share.
     pub numbers: Arc<AtomicU64>,
-    /// How often jobs still pause undisturbed, and what happens in each later pause.
+    /// A job pauses before each access to the store. After so many pauses, the interruption comes in each further one.
     pub interruption: Option<(usize, Interruption)>,
     /// Decide the order in which the workers of a job take turns. Without dice, jobs get no workers.
     pub worker_turns: Option<Dice>,
-    /// The knobs that were changed for this node, with the values that they get back.
-    knobs: Vec<(&'static Knob, usize)>,
+    _knobs: Knobs,
 }
 
 impl SingleNode {
     /// A statement with more than `steps_at_once` becomes a job, whose parts have at most `part_rows`.
     pub fn start(steps_at_once: u64, part_rows: usize, result_cache_bytes: usize) -> Self {
-        let knobs = vec![set_knob("node.result_part", 0), set_knob("executor.batch", part_rows)];
+        let knobs = Knobs::set([("node.result_part", 0), ("executor.batch", part_rows)]);
         let disk = MemDisk::new();
         node::format(&disk).expect(SOUND);
         let gateway = GatewayOptions { steps_at_once, ..engine_postgres::gateway_options() };
@@ -68,7 +68,7 @@ impl SingleNode {
             numbers: Arc::new(AtomicU64::new(1)),
             interruption: None,
             worker_turns: None,
-            knobs,
+            _knobs: knobs,
         };
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
@@ -142,20 +142,4 @@ impl SingleNode {
         }
         response
     }
-}
-
-impl Drop for SingleNode {
-    fn drop(&mut self) {
-        for (knob, value) in &self.knobs {
-            knob.set(*value);
-        }
-    }
-}
-
-/// Returns the knob with its earlier value.
-fn set_knob(name: &str, value: usize) -> (&'static Knob, usize) {
-    let knob = knob::all().into_iter().find(|knob| knob.name == name).expect("the engine has the knob");
-    let earlier = knob.value.get();
-    knob.set(value);
-    (knob, earlier)
 }

@@ -4,7 +4,7 @@
 mod algebra;
 mod constraints;
 mod copy;
-mod direct;
+pub(super) mod direct;
 mod in_memory;
 mod limits;
 mod locks;

@@ -28,7 +28,7 @@ use crate::systems::sessions::scene::Scene;
 const STATEMENTS_PER_STEP: usize = 4;
 /// A statement with more firings of triggers is too costly for what it shows.
 const MAX_FIRINGS: usize = 40;
-/// A connection neither parses so many bytes itself, nor keeps their tree.
+/// A connection hands a statement of so many bytes to its host for parsing.
 const LONG_TEXT: usize = 33 << 10;
 const CANCELLED: &str = "57014";
 
@@ -38,7 +38,7 @@ const KNOBS: [(&str, &[usize]); 3] = [
     ("mvcc.write_buffer", &[0, 300, 1 << 20, 1 << 20]),
 ];
 
-/// These hold for all rows, and lead to different indexes.
+/// Conditions that hold for all rows, and lead to different indexes.
 const AUDITS: [&str; 4] = ["true", "k >= 0", "(a >= 0 OR a IS NULL)", "(b >= 0 OR b IS NULL)"];
 
 struct Dialogue<'s> {

@@ -79,7 +79,7 @@ pub struct Progress {
     pub is_row_by_row: bool,
     /// The rows that the write in its WITH has returned, once that has run.
     pub common_rows: Option<Vec<Row>>,
-    /// For each table and event that has begun.
+    /// The assigned columns, for each table and event that has begun.
     assigned: [[Option<Columns>; 3]; 2],
     changes: [Vec<Change>; 2],
     queued: Vec<(Rc<Trigger>, Event, Change)>,
@@ -93,11 +93,11 @@ pub struct State {
     pub tables: [Vec<Row>; 2],
     pub log: Vec<Row>,
     pub progress: Progress,
-    /// Those of the running routine, its rows so far, and the error that it handles.
+    /// The variables of the running routine, its rows so far, and the error that it handles.
     pub variables: [Value; 5],
     pub results: Vec<Row>,
     pub caught: Option<&'static str>,
-    /// The client gets each once, however often the engine runs the statement.
+    /// The client gets each warning once, however often the engine runs the statement.
     pub warnings: usize,
 }
 
@@ -166,7 +166,7 @@ impl State {
     /// The change as it is to be stored. `None` if it is skipped.
     pub fn admit(&mut self, table: usize, change: Change) -> Outcome<Option<Change>> {
         if let Some(old) = change[0].filter(|_| self.progress.common_rows.is_some()) {
-            // Of two parts that change a row, the first one counts. Its result must not look like the row.
+            // If two parts of a WITH change a row, only the first one counts. The model knows a row only by its values.
             assume(self.changes(table).all(|[_, new]| new != Some(old)))?;
             if !self.tables[table].contains(&old) {
                 return Ok(None);

@@ -138,7 +138,7 @@ impl Generator<'_> {
             0 | 1 => {
                 let (slot, value) = (self.scene.below(FOUND), self.scope.number(self.scene));
                 simple(format!("{} := {};", VARIABLES[slot], value.sql), move |state| {
-                    state.variables[slot] = value.value(state)
+                    state.variables[slot] = value.value(state);
                 })
             }
             2 if self.scene.one_in(2) => simple("RAISE WARNING 'x is %', x;", |state| state.warnings += 1),

@@ -27,7 +27,7 @@ pub struct Trigger {
     pub table: usize,
     pub moment: Moment,
     events: Vec<Event>,
-    /// That of UPDATE OF.
+    /// The column of UPDATE OF.
     pub column: Option<usize>,
     condition: Option<Expression<bool>>,
     /// Whether its transition table has the old rows (0) or the new ones (1).
