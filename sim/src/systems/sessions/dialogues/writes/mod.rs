@@ -5,6 +5,7 @@
 //! triggers have changed, so that outdated plans show. On a node, some are cancelled in the middle of their job.
 
 mod expressions;
+mod interference;
 mod model;
 mod programs;
 mod schema;
@@ -75,6 +76,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     );
     let (triggers, program_odds) = (scene.choose(&[0, 0, 2, TRIGGERS, TRIGGERS]), scene.choose(&[3, 12]));
     let mut dialogue = Dialogue { scene, client, state: State::new(schema), saved: None, earlier: Vec::new(), audit };
+    dialogue.interfere()?;
     dialogue.set_up(&setup.join("; "))?;
     (0..triggers).rev().try_for_each(|number| dialogue.change_trigger(number))?;
     for _ in 0..steps {
