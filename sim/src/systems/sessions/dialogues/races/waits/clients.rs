@@ -8,7 +8,6 @@ use engine::sql::{Locking, SqlState};
 
 use super::super::schema::{CHILD, Object, PARENT};
 use super::super::state::State;
-use super::super::statement::Statement;
 use super::super::transaction::Level;
 use super::cluster::Event;
 use super::command::{Command, Lock};
@@ -81,7 +80,7 @@ impl Round<'_> {
     }
 
     /// Runs a statement that concerns no other session, without the model.
-    fn set_up(&mut self, session: &mut Session, sql: &str) {
+    pub fn set_up(&mut self, session: &mut Session, sql: &str) {
         self.execute(session, sql);
         self.await_success(session);
     }
@@ -154,36 +153,29 @@ impl Round<'_> {
         self.require(pending.is_none(), "a cancellation ends a wait", pending)
     }
 
-    fn send_next(&mut self, client: ClientId) -> Result<(), Wrong> {
+    pub fn send(&mut self, client: ClientId, command: Command) {
         let is_alone = self.network == Network::Calm && self.sessions.values().all(|session| session.pending.is_none());
-        let rarity = self.with_session(client, |round, session| {
-            let command = round.draw_command(session);
+        self.with_session(client, |round, session| {
             round.execute(session, &command.sql(round.schema));
-            let writes = command.statement().is_some_and(|statement| !matches!(statement, Statement::Select { .. }));
-            // The most can go wrong in the middle of a commit.
-            let rarity = match &session.open {
-                _ if round.cluster.nodes.len() == 1 => 60,
-                Some(open) if matches!(command, Command::Commit) && open.data.has_changes() => 1,
-                None if writes => 5,
-                _ => 40,
-            };
             if let Some(open) = &mut session.open {
-                open.has_written |= writes;
+                open.has_written |= command.writes();
             }
             let sent = round.latest().position;
             let (blockers, is_cancelled, committed) = Default::default();
-            session.pending = Some(Pending {
-                command,
-                sent,
-                awaited: sent,
-                least_snapshot: sent,
-                blockers,
-                is_alone,
-                is_cancelled,
-                committed,
-            });
-            rarity
+            session.pending = Some(Pending { command, sent, awaited: sent, least_snapshot: sent, blockers, is_alone, is_cancelled, committed });
         });
+    }
+
+    fn send_next(&mut self, client: ClientId) -> Result<(), Wrong> {
+        let command = self.with_session(client, |round, session| round.draw_command(session));
+        // The most can go wrong in the middle of a commit.
+        let rarity = match &self.sessions[&client].open {
+            _ if self.cluster.nodes.len() == 1 => 60,
+            Some(open) if matches!(command, Command::Commit) && open.data.has_changes() => 1,
+            None if command.writes() => 5,
+            _ => 40,
+        };
+        self.send(client, command);
         if self.scene.one_in(rarity) {
             let deliveries = self.scene.below(20).saturating_sub(4);
             self.deliver(deliveries)?;

@@ -16,6 +16,7 @@ use crate::hardware::draw::chance;
 use crate::systems::sessions::scene::Scene;
 
 const HEALTHY: &str = "a node in memory does not fail";
+pub const RETENTION: u64 = 2;
 
 /// What is held of one node.
 #[derive(Clone, Copy, Debug)]
@@ -59,8 +60,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(scene: &mut Scene, size: NodeId, gateway: &GatewayOptions) -> Self {
-        let retention = chance(&mut scene.cuts, 300_000).then_some(2);
+    /// Unless garbage collection `follows_readers`, it keeps only the last [`RETENTION`] positions.
+    pub fn new(scene: &mut Scene, size: NodeId, gateway: &GatewayOptions, follows_readers: bool) -> Self {
+        let retention = (!follows_readers || chance(&mut scene.cuts, 300_000)).then_some(RETENTION);
         let open = |id| {
             let peers: BTreeSet<NodeId> = (1..=size).filter(|&peer| peer != id).collect();
             let raft = raft::Options { heartbeat_ticks: 5, ..raft::Options::default() };
@@ -69,7 +71,7 @@ impl Cluster {
             let disk = MemDisk::new();
             node::format(&disk).expect(HEALTHY);
             let mut node = Node::open(config, disk, scene.below(1 << 30) as u64, |_| Ok(Memory::new())).expect(HEALTHY);
-            if retention.is_some() {
+            if follows_readers && retention.is_some() {
                 node.follow_readers(Retention::default());
             }
             if scene.one_in(2) {

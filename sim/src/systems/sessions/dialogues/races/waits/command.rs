@@ -186,6 +186,10 @@ impl Command {
         }
     }
 
+    pub fn writes(&self) -> bool {
+        self.statement().is_some_and(|statement| !matches!(statement, Statement::Select { .. }))
+    }
+
     pub fn calls(&self) -> &[Call] {
         if let Self::Query(_, calls) = self { calls } else { &[] }
     }

@@ -12,6 +12,7 @@ mod cluster;
 mod command;
 mod errors;
 mod network;
+mod renewals;
 mod results;
 mod session;
 
@@ -111,8 +112,9 @@ fn play_round(scene: &mut Scene, turns: usize) -> Result<(), Wrong> {
         ..usual
     };
     let (size, clients) = (scene.choose(&[1, 3, 3]), 2 + scene.below(4));
+    let follows_readers = !scene.one_in(14);
     let mut round = Round {
-        cluster: Cluster::new(scene, size, &gateway),
+        cluster: Cluster::new(scene, size, &gateway, follows_readers),
         network: Network::Calm,
         schema: Schema::draw(scene),
         kinds: Swarm::draw(&mut scene.dice, &[(Kind::Data, 3)], &KINDS),
@@ -129,6 +131,9 @@ fn play_round(scene: &mut Scene, turns: usize) -> Result<(), Wrong> {
     let GatewayOptions { commit_part_bytes, transaction_memory, steps_at_once, .. } = gateway;
     round.record(format!("{size} nodes: parts of {commit_part_bytes} bytes, {transaction_memory} of memory, jobs from {steps_at_once} steps"));
     round.create_tables();
+    if !follows_readers {
+        return round.outwait_snapshots(turns);
+    }
     for _ in 0..turns {
         while round.network == Network::Calm && round.sessions.len() < clients {
             let session = round.connect();
