@@ -12,6 +12,7 @@ mod logins;
 mod migrations;
 mod monitoring;
 mod operators;
+mod past;
 mod policies;
 mod privileges;
 mod queues;
@@ -58,6 +59,7 @@ pub enum Topic {
     Writes,
     Migrations,
     Operators,
+    Past,
     Caches,
 }
 
@@ -76,6 +78,7 @@ impl Topic {
         (Self::Monitoring, 5),
         (Self::Notifications, 1),
         (Self::Operators, 11),
+        (Self::Past, 3),
         (Self::Policies, 4),
         (Self::Prepared, 1),
         (Self::Privileges, 4),
@@ -105,6 +108,7 @@ impl Topic {
             Self::Monitoring => "monitoring",
             Self::Notifications => "notifications",
             Self::Operators => "operators",
+            Self::Past => "past",
             Self::Policies => "policies",
             Self::Prepared => "prepared",
             Self::Privileges => "privileges",
@@ -136,6 +140,7 @@ impl Topic {
             Self::Monitoring => monitoring::hold,
             Self::Notifications => |scene, steps| session::hold(scene, steps, Some(Feature::Notifications)),
             Self::Operators => operators::hold,
+            Self::Past => past::hold,
             Self::Policies => policies::hold,
             Self::Prepared => |scene, steps| session::hold(scene, steps, Some(Feature::Prepared)),
             Self::Privileges => privileges::hold,
