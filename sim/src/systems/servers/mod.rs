@@ -10,6 +10,7 @@
 
 mod backup;
 mod branch;
+mod cancel;
 mod clients;
 mod damage;
 mod environment;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use engine::sql::Error;
 use engine_postgres::driver::{Reply, TextResult, encode, startup};
-use engine_postgres::message::{Backend, Bind, Frontend, Target};
+use engine_postgres::message::{Backend, Bind, CancelKey, Frontend, Target};
 use futures_util::future::LocalBoxFuture;
 use server::hosting::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -32,6 +32,7 @@ pub struct Connection<'w> {
     prepared: BTreeMap<String, String>,
     /// The payloads of the notifications so far.
     pub notifications: Vec<String>,
+    pub cancel_key: Option<CancelKey>,
 }
 
 impl<'w> Connection<'w> {
@@ -51,6 +52,7 @@ impl<'w> Connection<'w> {
             awaits_answer: false,
             prepared: BTreeMap::new(),
             notifications: Vec::new(),
+ cancel_key: None,
         };
         let mut all = vec![("user", "orrery")];
         all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));
@@ -117,6 +119,7 @@ impl<'w> Connection<'w> {
         while !reply.is_whole() {
             reply.take(self.receive().await?).expect("the server follows the protocol");
         }
+        self.cancel_key = self.cancel_key.or(reply.key);
         let is_fatal = reply.is_fatal;
         reply.into_texts().map_err(|Error { state, message, .. }| Failure::Error { state, message, is_fatal })
     }

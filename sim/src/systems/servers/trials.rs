@@ -18,6 +18,7 @@ use server::directory::STORE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::backup::restore;
+use super::cancel;
 use super::faults::cut;
 use super::machines::{Machine, World};
 use super::odd_node;
@@ -64,10 +65,12 @@ pub enum Trial {
     Divergence,
     /// Reads of the past are right or refused while one clock is wrong, and work when it is mended.
     WrongClock,
+    /// A cancel request with the right secret ends a wait for a lock. So does the timeout of an idle holder.
+    Cancel,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
-const TRIALS: [(Trial, &str, u32); 16] = [
+const TRIALS: [(Trial, &str, u32); 17] = [
     (Trial::Handover, "handover", 150_000),
     (Trial::NoQuorum, "no-quorum", 80_000),
     (Trial::Copy, "copy", 80_000),
@@ -84,6 +87,7 @@ const TRIALS: [(Trial, &str, u32); 16] = [
     (Trial::OldImage, "old-image", 150_000),
     (Trial::Divergence, "divergence", 50_000),
     (Trial::WrongClock, "wrong-clock", 100_000),
+    (Trial::Cancel, "cancel", 100_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -142,6 +146,7 @@ impl Trial {
             Self::Oversized => oversized(world, &machine).await,
             Self::Expiry => expiry(world, &machine).await,
             Self::Backup => backup(world, &machine).await,
+            Self::Cancel => cancel::hold(world, &machine).await,
             Self::Blocker => blocker(world, &machine).await,
             Self::Statistics => statistics(world, &machine).await,
             Self::Vacuum => vacuum(world, &machine).await,
