@@ -52,7 +52,7 @@ impl<'w> Connection<'w> {
             awaits_answer: false,
             prepared: BTreeMap::new(),
             notifications: Vec::new(),
- cancel_key: None,
+            cancel_key: None,
         };
         let mut all = vec![("user", "orrery")];
         all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));

@@ -104,13 +104,12 @@ fn copy_in(
     while format.kind == Kind::Text && rows.iter().any(|row| row.1 == Some("nil")) && format.null == "nil" {
         format = Format::draw(scene);
     }
-    if format.has_header {
-        format.options.push(scene.choose(&["HEADER", "HEADER MATCH"]).into());
-    }
+    let matches_header = format.has_header && scene.one_in(2);
+    format.options.extend(format.has_header.then(|| if matches_header { "HEADER MATCH" } else { "HEADER" }.into()));
     let line_end = scene.choose(&["\n", "\r\n", "\r"]);
     let mut data = format.write(rows, line_end, &mut || scene.one_in(4));
     let (mut end, mut answer, mut line) = (Frontend::CopyDone, Said::tag(format!("COPY {}", rows.len())), None);
-    match (scene.below(8), format.kind) {
+    match (scene.below(12), format.kind) {
         (0, _) => (end, answer) = (Frontend::CopyFail("on purpose".into()), Said::error("57014")),
         (1, Kind::Binary) => {
             // The end mark gives way to a row with one value too few.
@@ -132,6 +131,21 @@ fn copy_in(
         (5, _) if !rows.is_empty() => {
             data = format.write(&[&*rows, &rows[..1]].concat(), line_end, &mut || false);
             answer = Said::error("23505");
+        }
+        (6, _) if format.has_header => {
+            data[0] = b'x';
+            if matches_header {
+                answer = Said::error("22P04");
+            }
+        }
+        (7, Kind::Csv) => {
+            data.extend(format!("0{}{}unclosed{line_end}", format.delimiter, format.quote).bytes());
+            answer = Said::error("22P04");
+        }
+        (8, Kind::Text | Kind::Csv) if !data.is_empty() => {
+            let other_end = if line_end == "\r" { '\n' } else { '\r' };
+            data.extend(format!("0{}a{other_end}", format.delimiter).bytes());
+            answer = Said::error("22P04");
         }
         _ => {}
     }

@@ -165,7 +165,12 @@ impl Dialogue<'_> {
     }
 
     /// Returns the answer to a query, and the rows that the commit has for it.
-    fn read(&mut self, session: &mut Session<Store>, clause: &str, commit: Option<&Commit>) -> (Answer, Vec<Vec<Value>>) {
+    fn read(
+        &mut self,
+        session: &mut Session<Store>,
+        clause: &str,
+        commit: Option<&Commit>,
+    ) -> (Answer, Vec<Vec<Value>>) {
         let mut rows: Vec<[i64; 2]> = commit.iter().flat_map(|commit| &commit.rows).map(|(&k, &v)| [k, v]).collect();
         let (key, most) = (self.scene.below(KEYS) as i64, self.scene.choose(&[1, 2, usize::MAX, usize::MAX]));
         let rest = match self.scene.below(3) {

@@ -162,7 +162,16 @@ impl Round<'_> {
             }
             let sent = round.latest().position;
             let (blockers, is_cancelled, committed) = Default::default();
-            session.pending = Some(Pending { command, sent, awaited: sent, least_snapshot: sent, blockers, is_alone, is_cancelled, committed });
+            session.pending = Some(Pending {
+                command,
+                sent,
+                awaited: sent,
+                least_snapshot: sent,
+                blockers,
+                is_alone,
+                is_cancelled,
+                committed,
+            });
         });
     }
 

@@ -23,14 +23,19 @@ impl Round<'_> {
         for _ in 0..turns / TURNS_PER_WAIT {
             self.send_and_audit(holder, Command::Begin(Level::ReadCommitted))?;
             for range in [PARENT, CHILD].map(|table| Range::whole(table, K, false)) {
-                self.send_and_audit(holder, Command::LockRows { range, limit: KEYS, mode: FOR_UPDATE, wait: Wait::Block })?;
+                self.send_and_audit(
+                    holder,
+                    Command::LockRows { range, limit: KEYS, mode: FOR_UPDATE, wait: Wait::Block },
+                )?;
             }
             let kind = self.scene.choose(&[Kind::Data, Kind::Increment, Kind::LockRows]);
             let command = Command::draw(self.scene, kind, None, &[]);
             self.send_and_audit(waiter, command)?;
             if self.sessions[&waiter].pending.is_some() {
                 for _ in 0..2 * RETENTION {
-                    self.with_session(bystander, |round, session| round.set_up(session, "INSERT INTO filler VALUES (0)"));
+                    self.with_session(bystander, |round, session| {
+                        round.set_up(session, "INSERT INTO filler VALUES (0)")
+                    });
                 }
                 self.tick(1)?;
             }
