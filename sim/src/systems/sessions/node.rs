@@ -21,7 +21,6 @@ use engine::workers::Workers;
 use engine_postgres::{Call, Response};
 
 use super::dialogues::direct::Knobs;
-
 use crate::hardware::draw::{Dice, Draw as _};
 use crate::host::stacks;
 use crate::orrery::workers::Interleaved;

@@ -77,11 +77,12 @@ const FEATURES: [(Feature, usize, usize); 25] = [
     (Feature::Reconnects, 8, 0),
 ];
 /// Features that change the same state.
-const THEMES: [&[Feature]; 10] = [
+const THEMES: [&[Feature]; 11] = [
     &[Feature::Cursors],
     &[Feature::Cursors, Feature::Rows],
     &[Feature::Cursors, Feature::Portals, Feature::Savepoints, Feature::LateErrors],
     &[Feature::Portals, Feature::Transactions, Feature::LateErrors],
+    &[Feature::Prepared, Feature::Columns],
     &[Feature::Prepared, Feature::Portals, Feature::Columns, Feature::TemporaryTables],
     &[Feature::Settings, Feature::Roles, Feature::Routines],
     &[Feature::Settings, Feature::Modes, Feature::Transactions, Feature::Past],
@@ -152,15 +153,14 @@ impl Mix {
                 weighted.extend(std::iter::repeat_n(feature, weight * (1 + scene.below(2))));
             }
         }
+        // Only the columns of the other table change.
+        let usual_table = if theme.contains(&Feature::Columns) { TableName::Other } else { TableName::Unqualified };
         Self {
             shape,
             features,
             weighted,
             settings: [settings::draw_setting(scene), settings::draw_setting(scene)],
-            tables: [
-                TableName::Unqualified,
-                scene.choose(&[TableName::Unqualified, TableName::Public, TableName::Other]),
-            ],
+            tables: [usual_table, scene.choose(&[TableName::Unqualified, TableName::Public, TableName::Other])],
             interleaves: scene.one_in(3),
             longest_batch: if shape == Shape::Implicit { 6 } else { scene.choose(&[1, 3, 6]) },
             error_odds: if shape == Shape::Deep { 12 } else { scene.choose(&[2, 5, 12]) },
@@ -207,7 +207,8 @@ impl Mix {
                     *trial = next;
                     return request;
                 }
-                Err(Stop::Error(_)) if accepts_error => return request,
+                // Changed columns are too rare to be passed over.
+                Err(Stop::Error(state)) if accepts_error || state == prepared::CHANGED_COLUMNS => return request,
                 Err(_) => {}
             }
         }

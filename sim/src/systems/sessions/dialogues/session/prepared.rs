@@ -16,7 +16,7 @@ use crate::systems::sessions::scene::Scene;
 /// The OID of the type.
 pub const INTEGER: u32 = 23;
 const NAMES: [&str; 2] = ["p", "q"];
-const CHANGED_COLUMNS: &str = "0A000";
+pub const CHANGED_COLUMNS: &str = "0A000";
 
 #[derive(Clone, Copy)]
 pub struct Prepared {
