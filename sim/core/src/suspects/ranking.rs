@@ -99,7 +99,7 @@ impl Comparison {
             (true, false) => lines.push("too few failing runs for a reliable ranking".into()),
             (false, true) => lines.push("too few passing runs for a reliable ranking".into()),
             _ if !suspects.iter().chain(&ranked).any(|sign| is_clear(sign)) => {
-                lines.push("nothing separates these runs clearly".into())
+                lines.push("nothing separates these runs clearly".into());
             }
             _ => {}
         }
