@@ -68,9 +68,9 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
         return None;
     }
     match below(&mut stream(seed, "system", 0), 100) {
-        0..11 => Some(of::<Store>()),
-        11..20 => Some(of::<Embedded>()),
-        20..30 => Some(of::<Sessions>()),
+        0..13 => Some(of::<Store>()),
+        13..22 => Some(of::<Embedded>()),
+        22..30 => Some(of::<Sessions>()),
         30..41 => Some(of::<Servers>()),
         41..76 => Some(of::<Nodes>()),
         _ => None,
