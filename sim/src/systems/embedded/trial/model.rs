@@ -79,7 +79,7 @@ pub fn check_read(
                 keys.push_with(|bytes| bytes.extend(key(rank)));
             }
             view.read_all(&keys, read, &mut |index, (_, value)| {
-                ends[0].push((key(ranks.start + index), value.to_vec()))
+                ends[0].push((key(ranks.start + index), value.to_vec()));
             })?;
         }
         2 => {

@@ -176,7 +176,7 @@ fn ask(client: &mut Client, sql: &str) -> Answer {
     for said in client.ask(&[query(sql)]) {
         match said {
             Said::Row(fields) => {
-                rows.push(fields.iter().map(|field| text(field.as_deref().unwrap_or(b"NULL"))).collect())
+                rows.push(fields.iter().map(|field| text(field.as_deref().unwrap_or(b"NULL"))).collect());
             }
             Said::Warning(state) => rows.push(vec![state]),
             Said::Error(state) | Said::Fatal(state) => return Err(state),
