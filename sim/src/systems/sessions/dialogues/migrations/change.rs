@@ -115,6 +115,8 @@ impl Change {
         match self {
             Self::Create(id, object) => model.create(*id, object)?,
             Self::Drop { targets, cascades } => model.remove(targets, *cascades, errors)?,
+            // The engine refuses this if both labels are in one text. The model does not tell the texts of an object apart.
+            Self::Rename(id, _) if model.is_used_with_equal_label(*id) => return None,
             Self::Rename(id, name) => {
                 // Unlike in PostgreSQL, a view does not follow a column to its new name.
                 if matches!(model[*id].kind, Kind::Column(_))

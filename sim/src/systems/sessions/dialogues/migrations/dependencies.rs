@@ -24,6 +24,12 @@ impl Model {
         self.all().any(|(_, user)| counts(&user.kind) && user.kind.uses(id))
     }
 
+    /// Whether an object uses this label, and also one of the same name from another enum.
+    pub fn is_used_with_equal_label(&self, id: Id) -> bool {
+        let labels = self.ids(|object| matches!(object.kind, Kind::Label(_)) && object.name == self[id].name);
+        labels.into_iter().any(|other| other != id && self.is_used_by(id, |user| user.uses(other)))
+    }
+
     pub fn has_key_for(&self, key: &ForeignKey, counts: impl Fn(Id) -> bool) -> bool {
         self.parts(key.table).any(|(id, part)| counts(id) && part.index().is_some_and(|index| index.serves(key)))
     }
