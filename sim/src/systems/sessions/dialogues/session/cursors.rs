@@ -307,6 +307,7 @@ impl Model {
     /// Returns the keys that the motion selects.
     fn move_portal(&mut self, name: usize, motion: Motion) -> Outcome<Vec<u32>> {
         let present = *self.session.state.rows_mut(Table::Public);
+        let may_read = self.session.check_privileges(Table::Public, Verb::Select).is_ok();
         let has_pending_error =
             self.session.transaction.has_failing_stream || self.session.pipeline == Pipeline::Cancelled;
         let Portal { statement, options, is_cursor, rows, position, .. } = self.session.portal(name)?;
@@ -328,7 +329,8 @@ impl Model {
         }
         if statement.query.verb == Verb::Lock && *is_cursor {
             // It leaves out the rows that its transaction has deleted since. It may or may not ask the node for that.
-            assume(!has_pending_error)?;
+            // Unlike in PostgreSQL, asking needs the privilege SELECT.
+            assume(!has_pending_error && may_read)?;
             while let Some(gone) =
                 listed(*keys).take(target as usize).skip(start as usize).find(|key| (present >> key) & 1 == 0)
             {
