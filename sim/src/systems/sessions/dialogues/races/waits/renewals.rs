@@ -34,7 +34,7 @@ impl Round<'_> {
             if self.sessions[&waiter].pending.is_some() {
                 for _ in 0..2 * RETENTION {
                     self.with_session(bystander, |round, session| {
-                        round.set_up(session, "INSERT INTO filler VALUES (0)")
+                        round.set_up(session, "INSERT INTO filler VALUES (0)");
                     });
                 }
                 self.tick(1)?;
