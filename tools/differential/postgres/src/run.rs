@@ -124,7 +124,8 @@ impl Runner {
     async fn batch(&mut self, generator: &mut Generator<'_>) -> Result<()> {
         let mut sent = Vec::new();
         for _ in 0..BATCH {
-            let rule = ["ordered", "query", "query", "projection", "projection", "projection"][generator.below(6)];
+            let rules = ["ordered", "query", "query", "projection", "projection", "projection", "spelled_query"];
+            let rule = rules[generator.below(rules.len())];
             let mode = Mode { ordered: rule == "ordered", binary: generator.below(8) == 0 };
             let statement = generator.statement(rule);
             sent.push((self.send(&statement.whole.sql, mode), statement, mode));
