@@ -171,7 +171,7 @@ impl References {
                 }
             }
             let Consequences { target: Some((target, _)), rows } = consequences else { continue };
-            let keys = child.foreign_keys.iter().filter(|key| key.table == parent.name);
+
             let columns: BTreeSet<usize> = rows.values().flat_map(|row| &row.assigned).copied().collect();
             let columns = Vec::from_iter(columns);
             for event in [Event::Update, Event::Delete] {
@@ -180,10 +180,11 @@ impl References {
                 }
             }
             let mut changes: Vec<(Change, Vec<usize>)> = Vec::with_capacity(rows.len());
-            for (row_key, Consequence { old, new, assigned, defaults }) in rows {
+            for (row_key, Consequence { old, new, causes, assigned, defaults }) in rows {
                 // A trigger can skip or undo the action, and leave a reference to nothing. So can a generated column, in a
                 // foreign key that an earlier version has accepted.
-                for key in keys.clone().filter(|key| target.triggers.is_some() || child.sets_generated(key).is_some()) {
+                let keys = causes.iter().map(|&position| &child.foreign_keys[position]);
+                for key in keys.filter(|key| target.triggers.is_some() || child.sets_generated(key).is_some()) {
                     writing.references.want(&child, key, &old);
                 }
                 if let Some(new) = &new {
@@ -255,6 +256,7 @@ impl References {
                 }
                 let (_, defaults) = consequences.target.as_ref().expect("it was set just now");
                 let row = consequences.rows.entry(row_key).or_insert_with(|| Consequence::none(old));
+                row.causes.push(position);
                 // Once one foreign key deletes the row, the actions of others no longer matter.
                 let Some(new) = &mut row.new else { continue };
                 if action != Action::Cascade || after.is_some() {
@@ -299,6 +301,8 @@ struct Consequence {
     old: Row,
     /// `None` if the row is deleted.
     new: Option<Row>,
+    /// The foreign keys whose referenced rows are gone. The others may be NOT VALID, and have referred to nothing before.
+    causes: Vec<usize>,
     /// The columns that the actions assign.
     assigned: Vec<usize>,
     /// The foreign keys that were set to their defaults, whose references have to be checked.
@@ -307,7 +311,7 @@ struct Consequence {
 
 impl Consequence {
     fn none(old: Row) -> Self {
-        Self { new: Some(old.clone()), old, assigned: Vec::new(), defaults: Vec::new() }
+        Self { new: Some(old.clone()), old, causes: Vec::new(), assigned: Vec::new(), defaults: Vec::new() }
     }
 }
 
