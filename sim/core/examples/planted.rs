@@ -119,6 +119,7 @@ fn main() -> ExitCode {
     let overrides =
         |choices: &Choices| Ok(choices.text(Flag::Ops).map(|ops| format!(" --ops {ops}")).unwrap_or_default());
     let branching = Branching::<Planted>::Forks(|scenario, _| scenario.clone());
-    let adapter = Adapter::new("planted bugs", &[Flag::Ops], Vec::new(), overrides, branching);
+    let mut adapter = Adapter::new("planted bugs", &[Flag::Ops], Vec::new(), overrides, branching);
+    adapter.shrinks_in_workers = true;
     CommandLine::new(clap::Command::new("planted"), Subjects::new(adapter)).main()
 }

@@ -1,5 +1,7 @@
 //! Plays the variants of a failing scenario in the way in which its kind of failure can show.
 
+use std::collections::BTreeSet;
+
 use crate::report::Report;
 use crate::trace::Trace;
 use crate::verdict::{Finding, Verdict};
@@ -32,25 +34,33 @@ impl Replayer {
         Ok(Self::InWorkers { pool, twice: matches!(failure, Verdict::Determinism(_)) })
     }
 
-    pub fn play<S: System>(&self, scenario: &S::Scenario, purpose: Purpose) -> Played<S::Remarks> {
+    /// Returns the report, and the checkers that had nothing to compare.
+    pub fn play<S: System>(&self, scenario: &S::Scenario, purpose: Purpose) -> (Report<S::Remarks>, BTreeSet<String>) {
         match self {
-            Self::Once => S::play(scenario, purpose),
-            Self::Twice => isolation::twice(|| S::play(scenario, purpose).report).into(),
+            Self::Once => {
+                let Played { report, idle, .. } = S::play(scenario, purpose);
+                (report, idle.into_iter().map(String::from).collect())
+            }
+            Self::Twice => (isolation::twice(|| S::play(scenario, purpose).report), BTreeSet::new()),
             Self::InWorkers { pool, twice } => {
                 let trace = Trace::<S>::new(scenario.clone(), String::new(), Verdict::Pass).json();
-                play_in_worker(pool, &trace, S::seed(scenario), *twice).with_remarks(S::Remarks::default()).into()
+                let (report, idle) = play_in_worker(pool, &trace, S::seed(scenario), *twice);
+                (report.with_remarks(S::Remarks::default()), idle)
             }
         }
     }
 }
 
-fn play_in_worker(pool: &Pool, trace: &[u8], seed: u64, twice: bool) -> Report {
+fn play_in_worker(pool: &Pool, trace: &[u8], seed: u64, twice: bool) -> (Report, BTreeSet<String>) {
     let source = Source::Json(String::from_utf8_lossy(trace).into_owned());
     match worker::play(&|request| pool.ask(request), &source, twice).unwrap_or_else(|error| Err(format!("{error:#}"))) {
-        Ok(run) => run.into_report(seed),
+        Ok(mut run) => {
+            let idle = std::mem::take(&mut run.idle);
+            (run.into_report(seed), idle)
+        }
         Err(message) => {
             let finding = Finding { checker: "worker".into(), anomaly: "error".into(), message, ..Finding::nothing() };
-            Report { outcome: Verdict::GaveUp(finding), ..Report::new(seed, "") }
+            (Report { outcome: Verdict::GaveUp(finding), ..Report::new(seed, "") }, BTreeSet::new())
         }
     }
 }

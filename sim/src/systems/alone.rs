@@ -46,6 +46,7 @@ pub(super) fn adapter<S: System<Overrides = Overrides>>(
     let mut adapter = Adapter::new(about, &[Flag::Ops], faults, Overrides::of, branching);
     adapter.show = |scenario| plain::show(&plain::Run::of::<S>(scenario));
     adapter.page = plain::page::<S>;
+    adapter.shrinks_in_workers = true;
     adapter.instrumented()
 }
 

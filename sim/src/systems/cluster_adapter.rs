@@ -22,6 +22,7 @@ pub(super) fn adapter() -> Adapter<Cluster> {
     adapter.sweep_guided = Some(|options, tally| Ok(guided_into(options, tally)?));
     adapter.show = text::show;
     adapter.page = post_mortem::page;
+    adapter.shrinks_in_workers = true;
     adapter.instrumented()
 }
 

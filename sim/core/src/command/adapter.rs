@@ -34,6 +34,8 @@ pub struct Adapter<S: System> {
     pub show: fn(&S::Scenario) -> (String, Verdict),
     /// Plays a scenario, and returns its HTML for `report`. It also gets the command that replays the run.
     pub page: fn(&S::Scenario, &str) -> (String, Verdict),
+    /// Whether `shrink` plays its candidates in other processes of this program, where it can end one that hangs.
+    pub shrinks_in_workers: bool,
 }
 
 type Draw<S> = fn(u64, &<S as System>::Overrides) -> Universe;
@@ -98,6 +100,7 @@ impl<S: System> Adapter<S> {
             sweep_guided: None,
             show: story::text::<S>,
             page: story::page::<S>,
+            shrinks_in_workers: false,
         }
     }
 
@@ -296,7 +299,7 @@ impl<S: System> Subject for Adapter<S> {
             }
             Command::Shrink(shrink) => {
                 self.open(&files[0])?;
-                shrink.run::<S>(&files[0])
+                shrink.run_in::<S>(&files[0], self.shrinks_in_workers)
             }
             Command::Show { .. } => {
                 let trace = self.open(&files[0])?;

@@ -10,8 +10,9 @@ use clap::Args;
 use commands::files;
 
 use super::memory::DEFAULT_REPORTS;
+use super::runs::shrink_trace_in;
 use super::sweeps::merged;
-use super::{Output, print, print_json, refuse_same, seeds, shrink_trace};
+use super::{Output, print, print_json, refuse_same, seeds};
 use crate::brief::Detail;
 use crate::host::{cores, interrupt};
 use crate::odds::{self, Odds};
@@ -269,10 +270,14 @@ impl Shrink {
     }
 
     pub fn run<S: System>(&self, file: &Saved) -> anyhow::Result<u8> {
+        self.run_in::<S>(file, false)
+    }
+
+    pub(super) fn run_in<S: System>(&self, file: &Saved, uses_workers: bool) -> anyhow::Result<u8> {
         let time_limit = Duration::from_secs(self.time_limit);
         let options =
             shrink::Options { jobs: self.jobs.count(), time_limit, steps: self.steps.clone(), progress: true };
-        shrink_trace::<S>(file, &self.out(), &options, self.json)
+        shrink_trace_in::<S>(file, &self.out(), &options, self.json, uses_workers)
     }
 }
 

@@ -9,16 +9,19 @@ use commands::files;
 use super::memory::WorkerLimits;
 use super::{print, print_json};
 use crate::brief::Detail;
-use crate::host::interrupt;
+use crate::host::{WallClock, interrupt};
 use crate::replayer::Replayer;
 use crate::saved::Saved;
 use crate::trace::Trace;
 use crate::verdict::Verdict;
-use crate::worker::Limits;
+use crate::worker::{self, Limits};
 use crate::{Purpose, System, Universe, digest, isolation, program, report, shrink};
 
 /// How many runs that hang fit into the time limit of shrinking.
 const HANGS: u32 = 20;
+
+/// A smaller scenario hangs if it takes so many times as long as the original.
+const SLOWDOWN: u32 = 10;
 
 /// Plays a seed, prints its report, and saves it as `trace`.
 pub fn play_seed<S: System>(
@@ -121,6 +124,17 @@ pub fn refuse_same(input: &Path, out: &Path) -> anyhow::Result<()> {
 
 /// Shrinks the trace in a file, and saves the result as `out`.
 pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
+    shrink_trace_in::<S>(file, out, options, json, false)
+}
+
+/// With `uses_workers`, a smaller scenario may hang or end its process even if the original does not.
+pub(super) fn shrink_trace_in<S: System>(
+    file: &Saved,
+    out: &Path,
+    options: &shrink::Options,
+    json: bool,
+    uses_workers: bool,
+) -> anyhow::Result<u8> {
     let trace = Trace::<S>::parse(file)?;
     // Shrinking takes a minute, so files that cannot be written must fail before it.
     files::check_writable(out)?;
@@ -130,7 +144,14 @@ pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Optio
     interrupt::listen()?;
     // Each step costs one hang, so the limit of a sweep would leave no time for any.
     let time = (options.time_limit / HANGS).max(Duration::from_secs(1));
-    let replayer = Replayer::of::<S>(&trace.outcome, Limits { time, ..WorkerLimits::default().or_defaults() })?;
+    let limits = Limits { time, ..WorkerLimits::default().or_defaults() };
+    let replayer = if uses_workers && !worker::was_lost(&trace.outcome) {
+        let clock = WallClock::start();
+        S::play(&trace.scenario, Purpose::Shrinking);
+        Replayer::in_workers::<S>(&trace.outcome, Limits { time: time.max(clock.elapsed() * SLOWDOWN), ..limits })?
+    } else {
+        Replayer::of::<S>(&trace.outcome, limits)?
+    };
     let shrunk = shrink::shrink_with::<S>(&trace.scenario, &replayer, options)
         .with_context(|| format!("cannot shrink {}", file.path().display()))?;
     files::write(out, &shrunk.json())?;

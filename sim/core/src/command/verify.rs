@@ -127,7 +127,7 @@ impl Verify {
             Some(time) => Replayer::in_workers::<S>(&trace.outcome, Limits { time, ..limits })?,
             None => Replayer::of::<S>(&trace.outcome, limits)?,
         };
-        let play = |scenario: &S::Scenario| replayer.play::<S>(scenario, Purpose::Verdict).report.without_remarks();
+        let play = |scenario: &S::Scenario| replayer.play::<S>(scenario, Purpose::Verdict).0.without_remarks();
         let own = play(&trace.scenario);
         let fails = self.counts_as_failure(&own.outcome, &trace.outcome);
         ensure!(fails || !self.record, "the trace does not fail, so --record would erase its failure: leave it out");

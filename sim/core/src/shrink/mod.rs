@@ -29,7 +29,7 @@ use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
 use crate::replayer::Replayer;
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
-use crate::{Played, Purpose, System};
+use crate::{Purpose, System, worker};
 pub use ddmin::ddmin;
 pub(crate) use proposals::proposals;
 use trials::{Growth, Trial, Trials};
@@ -115,7 +115,10 @@ pub(crate) fn shrink_with<S: System>(
         return Err(error.into());
     }
     let out_of_time = trials.out_of_time();
-    let report = replayer.play::<S>(&best, Purpose::Verdict).report;
+    // A worker does not return the remarks of a report.
+    let failure = &trials.original.report.outcome;
+    let last_replayer = if worker::was_lost(failure) { replayer } else { &Replayer::here(failure) };
+    let (report, _) = last_replayer.play::<S>(&best, Purpose::Verdict);
     // The first of these is the scenario itself.
     let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
     let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], replayer));
@@ -125,7 +128,7 @@ pub(crate) fn shrink_with<S: System>(
 }
 
 fn trial<S: System>(scenario: &S::Scenario, replayer: &Replayer) -> Trial {
-    let Played { report, idle, .. } = replayer.play::<S>(scenario, Purpose::Shrinking);
+    let (report, idle) = replayer.play::<S>(scenario, Purpose::Shrinking);
     Trial { size: S::size(scenario, &report), report: report.without_remarks(), idle }
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Trial {
     pub report: Report,
     pub size: Size,
     /// The checkers that had nothing to compare.
-    pub idle: BTreeSet<&'static str>,
+    pub idle: BTreeSet<String>,
 }
 
 /// Plays the candidate with this index. `None` if it is invalid, for example because it has no clients.

@@ -8,7 +8,7 @@ mod pool;
 mod serve;
 mod stack_dump;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
@@ -48,7 +48,7 @@ pub(crate) enum Source {
     Seed(u64),
     Branch(u64, Branch),
     Trace(PathBuf),
-    /// The content of a trace.
+    /// The content of a trace that varies a failure. Its run has [`Run::idle`].
     Json(String),
     /// The same operations and faults, with the random choices of another seed.
     Neighbour(Box<Self>, u64),
@@ -95,6 +95,8 @@ pub(crate) struct Run {
     pub trace: Option<String>,
     pub checks: Vec<(String, u64)>,
     pub probes: BTreeMap<String, u64>,
+    /// The checkers that had nothing to compare.
+    pub idle: BTreeSet<String>,
     scenario: String,
     digest: String,
     counts: Counts,
@@ -104,7 +106,18 @@ pub(crate) struct Run {
 impl Run {
     fn new(system: &str, report: Report, trace: Option<String>) -> Self {
         let Report { scenario, outcome, digest, counts, checks, probes, cpu_us, .. } = report;
-        Self { system: system.into(), outcome, trace, checks, probes, scenario, digest, counts, cpu_us }
+        Self {
+            system: system.into(),
+            outcome,
+            trace,
+            checks,
+            probes,
+            idle: BTreeSet::new(),
+            scenario,
+            digest,
+            counts,
+            cpu_us,
+        }
     }
 
     pub fn into_report(self, seed: u64) -> Report {

@@ -14,7 +14,7 @@ use super::{Reply, Request, Run, Setup, Source, line_of, send, stack_dump};
 use crate::host::stacks;
 use crate::report::Report;
 use crate::saved::Saved;
-use crate::{Universe, isolation, shrink};
+use crate::{Played, Purpose, Universe, isolation, shrink};
 
 pub(super) const SHRINKING_TIME: Duration = Duration::from_mins(1);
 
@@ -32,6 +32,12 @@ impl Player<'_> {
 
     fn try_answer(&self, request: &Request) -> anyhow::Result<Reply> {
         let (report, universe) = match request {
+            Request::Play { source: source @ Source::Json(_), twice: false } => {
+                let universe = self.universe(source)?;
+                let Played { report, idle, .. } = universe.play_for(Purpose::Shrinking);
+                let run = Run::new(universe.system(), report.without_remarks(), None);
+                return Ok(Reply::Run(Box::new(Run { idle: idle.into_iter().map(String::from).collect(), ..run })));
+            }
             Request::Play { source, twice } => {
                 let universe = self.universe(source)?;
                 (if *twice { isolation::twice(|| universe.play()) } else { universe.play() }, universe)

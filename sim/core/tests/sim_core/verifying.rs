@@ -45,6 +45,14 @@ fn a_run_that_ends_its_process_is_shrunk_shown_and_verified() {
 }
 
 #[test]
+fn shrinking_ends_a_variant_that_hangs() {
+    let place = Place::new();
+    place.run("lost-write:2", "sweep --seeds 1..2", 1);
+    let shrunk = place.run("lost-write:2,hang:20", "shrink failures/planted-1.json --time-limit 40", 0);
+    assert!(shrunk.contains("with 9 of 20 other seeds"), "{shrunk}");
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn a_hang_tells_where_it_was_stopped() {
     let place = Place::new();
