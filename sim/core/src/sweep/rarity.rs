@@ -11,8 +11,12 @@ use crate::machine::scaled;
 use crate::overlaps;
 use crate::report::Report;
 
-/// A probe is rare if at most one of so many fresh runs of its system has passed it.
-const RARE: u64 = 4;
+/// A probe is rare if at most one of so many fresh runs of its system has passed it. A branch repeats the start of its
+/// parent, so it tries less than a fresh seed, and pays only where fresh seeds seldom arrive.
+const RARE: u64 = 16;
+
+/// A probe gets no more branches when one of so many runs has passed it, its branches included.
+const COMMON: u64 = 8;
 
 /// The most branches of one run at one probe.
 const BRANCHES: u64 = 4;
@@ -84,8 +88,11 @@ impl Rarity {
 impl Coverage {
     /// Branches at the rare probe with the fewest runs, its branches included.
     fn next_branch(&mut self, dice: &mut Dice) -> Option<(u64, Branch)> {
-        let most_runs = self.runs / RARE;
-        let is_candidate = |reached: &Reached| reached.runs <= most_runs && reached.latest.branches_left > 0;
+        let is_candidate = |reached: &Reached| {
+            reached.runs <= self.runs / RARE
+                && reached.runs + reached.branches < self.runs / COMMON
+                && reached.latest.branches_left > 0
+        };
         let candidates = self.probes.iter_mut().filter(|(_, reached)| is_candidate(reached));
         let (name, reached) = candidates.min_by_key(|(name, reached)| {
             // There are so many pairs that they would crowd out the probes in the code.
@@ -113,7 +120,7 @@ mod tests {
     #[test]
     fn only_probes_that_are_rare_in_their_system_get_a_few_branches() {
         let mut rarity = Rarity::default();
-        for seed in 0..10 {
+        for seed in 100..200 {
             rarity.learn("cluster", report(seed, "common"));
         }
         rarity.learn("cluster", report(10, "rare"));
@@ -124,5 +131,16 @@ mod tests {
             assert_eq!((seed, branch.probe, branch.earlier_passes), (10, probe_id("rare"), 0));
         }
         assert_eq!(rarity.next_branch(BRANCHES), None);
+    }
+
+    #[test]
+    fn branches_end_when_their_probe_is_common() {
+        let mut rarity = Rarity::default();
+        for seed in 0..RARE {
+            assert_eq!(rarity.next_branch(seed), None);
+            rarity.learn("cluster", report(seed, if seed == 0 { "rare" } else { "common" }));
+        }
+        assert!(rarity.next_branch(0).is_some());
+        assert_eq!(rarity.next_branch(1), None);
     }
 }
