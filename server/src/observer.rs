@@ -5,6 +5,7 @@ use engine::node::Ready;
 
 use crate::host::HostNode;
 
+/// Is called on the node's thread, which does nothing else until the call returns.
 pub trait Observer<D: Disk> {
     /// The node has recovered from its disk, and has had no turn yet.
     fn opened(&mut self, _node: &HostNode<D>) {}

@@ -175,6 +175,8 @@ pub trait Present {
 
 /// A running transaction, as the SQL layer sees it: a consistent snapshot, with the transaction's own writes on top.
 pub trait Transaction {
+    /// The transaction's own last write of the key, or else its value in the snapshot. `read` says what the caller needs it
+    /// for, which decides whether the commit validates it.
     fn get(&self, key: &[u8], read: Read) -> Result<Option<Vec<u8>>, Error>;
     /// Like [`Transaction::get`], but borrows a value that is in memory.
     fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {

@@ -71,7 +71,19 @@ pub struct Entry<'a> {
 /// A flush that no longer needs the store.
 pub type Flushing = Box<dyn FnOnce() -> Result<(), Error>>;
 
+/// A map of byte strings, in the lexicographic order of the keys. A plugin implements the smaller [`PluginStore`] instead.
+///
+/// An implementation must promise this:
+/// - Each read sees all batches that were applied, flushed or not. Only a batch changes the pairs: compactions,
+///   checkpoints and flushes do not.
+/// - After a crash, the store has a prefix of the batches, each one whole, with at least all those before the last flush.
+/// - Damaged data is an [`Error::Corrupt`], and never a missing key or another value.
+/// - Equal calls on equal disks have equal effects, or the simulator cannot repeat a run.
+///
+/// The defaults are right for any store that outlives its process. A store that replaces a default of reading, to be faster,
+/// must agree with [`Storage::scan`].
 pub trait Storage {
+    /// The value of a key, or `None` if it was never set or was deleted. An empty value is a value.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
     /// Iterates over a range in key order, from both ends. A range whose start is after its end is empty.
     fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_;
@@ -153,6 +165,7 @@ pub trait Storage {
         self.flush().map(|()| Progress::Done)
     }
     /// Makes all applied batches durable.
+    /// If a sync fails, no later flush may succeed for these batches, because the kernel may have dropped their pages.
     fn flush(&mut self) -> Result<(), Error>;
     /// Whether nothing outlives the process, so that a flush has no effect.
     fn is_volatile(&self) -> bool {
@@ -169,6 +182,7 @@ pub trait Storage {
     fn close(&mut self) -> Result<(), Error> {
         Ok(())
     }
+    /// The present sizes, without reading the disk. `live_disk_size` must not exceed `disk_size`.
     fn status(&self) -> Status;
     /// How much disk space the next batch may need.
     fn cost(&self) -> Cost {

@@ -35,6 +35,7 @@ pub trait Runtime: Send + Sync {
         None
     }
 
+    /// Ends when [`Runtime::now`] has advanced by at least `duration`. Other tasks run meanwhile, and it may be dropped early.
     fn sleep(&self, duration: Duration) -> Task<'static>;
 
     /// Lets the other tasks run, also those that wait for a socket.
@@ -87,7 +88,10 @@ pub enum Origin {
     Tcp(SocketAddr),
 }
 
+/// A port or a Unix socket that takes connections until it is dropped.
 pub trait Listener: Send {
+    /// Waits for the next connection. The origin must be true, because it decides who may log in without a password. After an
+    /// error, the server calls it again.
     fn accept(&mut self) -> Task<'_, io::Result<(Socket, Origin)>>;
 }
 

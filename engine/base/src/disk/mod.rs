@@ -33,7 +33,16 @@ pub use tail::{Content, TailCheck, places_of_header};
 pub use writing::{Extent, Writing};
 
 /// A handle to a file system. Clones are cheap, and share the file system.
+///
+/// An implementation must promise this:
+/// - Each change is visible at once through all clones and all open files, whether it is durable or not.
+/// - What a sync has made durable survives a power loss. Any other change may be lost, also if a later one is kept.
+/// - The kind of an error is exact, because the engine acts on it: [`ErrorKind::NoSpace`] for a full disk,
+///   [`ErrorKind::Io`] for a device that fails, and [`ErrorKind::NotFound`] for a missing file or parent directory.
+///
+/// A disk that wraps another one must also pass on the methods that have defaults.
 pub trait Disk: Clone + 'static {
+    /// Closes the file when dropped, which need not sync it.
     type File: File;
     /// Releases the lock when dropped, or when the process ends.
     type Lock;
@@ -83,6 +92,10 @@ pub trait Disk: Clone + 'static {
     }
 }
 
+/// An open file of a [`Disk`]. It has no cursor, and stays the same file when it is renamed.
+///
+/// A read sees all writes that have returned. Writes need not be atomic: one that fails may leave a part of its data, and
+/// so may a power loss before the next [`File::sync`].
 pub trait File {
     /// Fills `buf` from `offset`. Fails with [`ErrorKind::UnexpectedEof`] if the file ends before.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> Result<(), Error>;
@@ -91,12 +104,14 @@ pub trait File {
     fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error>;
     /// The length in bytes.
     fn len(&self) -> Result<u64, Error>;
+    /// Whether the length is 0.
     fn is_empty(&self) -> Result<bool, Error> {
         Ok(self.len()? == 0)
     }
     /// Cuts the file, or extends it with zeros. Durable after [`File::sync`].
     fn set_len(&self, len: u64) -> Result<(), Error>;
     /// Makes the contents and the length durable.
+    /// It must fail if an earlier write was lost, because commits are acknowledged when it succeeds.
     fn sync(&self) -> Result<(), Error>;
     /// For checks: whether a [`File::sync`] has followed each change of the file, by any handle or process. A device can
     /// still have lost the data. `None` if the disk cannot tell. Takes no time, and changes nothing.

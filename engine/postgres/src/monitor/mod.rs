@@ -39,6 +39,7 @@ pub trait Observer: Send + Sync {
     /// Is asked before something happens. An error prevents it, and goes to the client.
     fn allow(&self, origin: &Origin, attempt: Attempt<'_>) -> Result<(), sql::Error>;
 
+    /// Is told what has happened. It cannot change the answer to the client.
     fn note(&self, origin: &Origin, event: Event<'_>);
 }
 

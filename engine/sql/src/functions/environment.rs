@@ -48,7 +48,10 @@ pub trait Spill {
     fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error>;
 }
 
+/// A temporary file of one statement. Reads see all earlier writes, and nothing needs to survive the process. An error
+/// fails only the statement.
 pub trait SpillFile {
+    /// Writes all of `data` at `offset`, and extends the file if needed.
     fn write_at(&self, data: &[u8], offset: u64) -> Result<(), disk::Error>;
     /// Fills the buffer with the bytes at `offset`.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), disk::Error>;

@@ -24,6 +24,7 @@ pub trait Outline: Send + Sync + RefUnwindSafe {
 
 /// The server, as one session sees it.
 pub trait Monitor: Send + Sync + RefUnwindSafe {
+    /// The number of the session, as `pg_backend_pid()` returns it. It never changes.
     fn pid(&self) -> i32;
 
     /// The sessions and statements of this moment. A node adds what only it knows.

@@ -7,6 +7,7 @@ use crate::error::{Error, SqlState};
 
 /// What a host lets SQL do with its settings. A statement can run twice, so a second call must do no harm.
 pub trait ServerSettings: Debug + Send + Sync {
+    /// All settings of the host with their present values, for SHOW and `pg_settings`.
     fn list(&self) -> Vec<ServerSetting>;
 
     /// ALTER SYSTEM. Without a value it is RESET, and also without a name RESET ALL. Returns notices for the client.

@@ -40,6 +40,7 @@ pub trait Files {
     fn remove(&self, name: &str) -> Result<(), disk::Error>;
     /// Makes the names durable, but not the contents of the files.
     fn sync_names(&self) -> Result<(), disk::Error>;
+    /// The length of a file in bytes, with the writes that are not durable yet.
     fn len(&self, name: &str) -> Result<u64, disk::Error>;
     /// Fills `buf` from `offset`.
     fn read_at(&self, name: &str, buf: &mut [u8], offset: u64) -> Result<(), disk::Error>;

@@ -35,6 +35,7 @@ pub type Pairs<'a> = Box<dyn DoubleEndedIterator<Item = Result<Pair, Error>> + '
 /// All I/O must go through `files`, or the simulator cannot test it. After a write has failed for another reason than a full
 /// disk, the store gets no further call.
 pub trait PluginStore: Send + Sync {
+    /// The value of a key after all applied batches, flushed or not. An empty value is a value.
     fn get(&self, files: &dyn Files, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
     /// The start of the range is never after its end.
     fn scan<'a>(&'a self, files: &'a dyn Files, range: KeyRange) -> Pairs<'a>;
