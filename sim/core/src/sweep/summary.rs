@@ -60,7 +60,7 @@ pub struct Summary<S: System> {
     /// Whether a signal ended a part before its last seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub interrupted: bool,
-    /// The number of universes by kind of scenario.
+    /// The number of universes by kind of scenario. All that a guided search has made are of the kind `variation`.
     pub scenarios: BTreeMap<String, u64>,
     pub counts: Counts,
     /// The number of comparisons by checker.
@@ -92,6 +92,8 @@ pub struct Summary<S: System> {
     /// In the order of their seeds.
     pub failures: Vec<Failure>,
 }
+
+pub(super) const VARIATION: &str = "variation";
 
 /// The names of the probes and the pairs that a long sweep should pass.
 pub(crate) fn declared_probes<S: System>(overrides: &S::Overrides) -> Vec<String> {

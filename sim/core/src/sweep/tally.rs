@@ -2,6 +2,7 @@
 
 use commands::Progress;
 
+use super::summary::VARIATION;
 use super::{Failure, Options, Part, Summary, is_over, trace_name};
 use crate::host::{WallClock, cores, interrupt};
 use crate::report::Report;
@@ -96,18 +97,23 @@ impl<'a, S: System> Tally<'a, S> {
     /// Adds a report. If its run has failed, this asks for the universe, and saves its trace.
     pub fn add(
         &mut self,
-        report: Report,
+        mut report: Report,
         origin: Origin,
         universe: impl FnOnce() -> Universe,
     ) -> Result<(), trace::Error<S>> {
+        let guided = matches!(origin, Origin::Search | Origin::SearchPlayedTwice);
+        let name = report.scenario.clone();
+        if guided {
+            report.scenario = VARIATION.into();
+        }
         let is_confirmed = S::CONFIRMS_FAILURES && !report.outcome.is_pass();
         self.summary
             .add(&report, is_confirmed || matches!(origin, Origin::SeedPlayedTwice | Origin::SearchPlayedTwice));
         if report.outcome.is_pass() {
             self.progress.advance(1);
         } else {
-            let Report { seed, scenario: name, outcome, digest, .. } = report;
-            let guided = matches!(origin, Origin::Search | Origin::SearchPlayedTwice);
+            let Report { seed, outcome, digest, .. } = report;
+
             let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
             universe().save(digest, outcome.clone(), &path)?;
             let revision = program::this().revision.to_string();

@@ -9,6 +9,7 @@ use engine_base::check;
 use super::Failure;
 use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
+use super::summary::VARIATION;
 use crate::brief::Detail;
 use crate::overlaps::{PREFIX, with_missing_pairs};
 use crate::program;
@@ -107,7 +108,7 @@ impl Figures<'_> {
             row(1, "overlaps", reached(&Vec::from_iter(&with_missing_pairs(&pairs)), "pairs met"));
         }
         row(1, "determinism", self.determinism());
-        if self.played > 0 {
+        if self.fresh_seeds() > 0 {
             row(2, "confidence", self.confidence());
         }
         text
@@ -196,9 +197,15 @@ impl Figures<'_> {
         format!("{} of {} universes played twice{found}", number(self.twice), number(self.played))
     }
 
-    /// Estimates the failure rate of all universes like these. At least one must have been played.
+    /// The universes that are independent draws, unlike the variations of a guided sweep.
+    fn fresh_seeds(&self) -> u64 {
+        self.played.saturating_sub(self.scenarios.get(VARIATION).copied().unwrap_or(0))
+    }
+
+    /// Estimates the failure rate of all universes like these. At least one fresh seed must have been played.
     pub(super) fn confidence(&self) -> String {
-        let (played, failed) = (self.played, self.failures.len() as u64);
+        let (played, failed) =
+            (self.fresh_seeds(), self.failures.iter().filter(|failure| !failure.guided).count() as u64);
         if failed == 0 {
             let bound = percent(rule_of_three(played), Round::Up);
             return format!(
