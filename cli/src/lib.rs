@@ -2,6 +2,7 @@
 //! commands of `orrery`.
 
 mod backup;
+mod bench;
 mod certs;
 mod convert;
 mod copy;
@@ -48,6 +49,8 @@ enum Command {
     Demo(demo::Arguments),
     /// Run SQL on the files of a database, or on a server
     Sql(sql::Arguments),
+    /// Measure simple reads and writes, on the files of a database or on a server
+    Bench(bench::Arguments),
     /// Show the state of a running node, and the members of its cluster
     Status(operate::StatusArguments),
     /// Remove a node from its cluster, for good
@@ -86,6 +89,7 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
             Command::Serve(arguments) => serve::run(&arguments, verbose, plugins),
             Command::Demo(arguments) => demo::run(&arguments),
             Command::Sql(arguments) => sql::run(&arguments, &Plugins::start(plugins)?),
+            Command::Bench(arguments) => bench::run(&arguments, &Plugins::start(plugins)?),
             Command::Status(arguments) => operate::status(&arguments),
             Command::Remove(arguments) => operate::remove(&arguments),
             Command::Transfer(arguments) => operate::transfer(&arguments),

@@ -114,7 +114,11 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     }
 }
 
-fn open(
+pub fn is_url(target: &Path) -> bool {
+    url::after_scheme(&target.to_string_lossy()).is_some()
+}
+
+pub fn open(
     target: &Path,
     engine: Option<Engine>,
     flags: &StoreFlags,
@@ -152,7 +156,7 @@ fn open(
 }
 
 /// A session on the files of a database, or on a server. [`Local`] explains the methods.
-trait Database {
+pub trait Database: Send {
     fn in_transaction(&self) -> bool;
     fn query(&mut self, sql: &[u8]) -> anyhow::Result<()>;
     fn copy(&mut self, data: &[u8]) -> anyhow::Result<()>;

@@ -1,6 +1,7 @@
 //! Tests of the program `orrery`, which they run as a process.
 
 mod backups;
+mod bench;
 mod cluster;
 mod demo;
 mod deploying;
