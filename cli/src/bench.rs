@@ -107,7 +107,11 @@ fn execute(session: &mut dyn Database, sql: &str, tag: &str) -> anyhow::Result<(
         Ok(found) if found == tag => Ok(()),
         Ok(found) => bail!("`{sql}` has answered {found:?} instead of {tag:?}"),
         Err(error) => {
-            bail!("`{sql}` has failed: {}{}", error.message, error.hint.map(|hint| format!("; {hint}")).unwrap_or_default())
+            bail!(
+                "`{sql}` has failed: {}{}",
+                error.message,
+                error.hint.map(|hint| format!("; {hint}")).unwrap_or_default()
+            )
         }
     }
 }
@@ -175,7 +179,12 @@ impl Bench<'_> {
         }
     }
 
-    fn measure(&self, test: Test, name: &'static str, sessions: &mut [Box<dyn Database>]) -> anyhow::Result<Measurement> {
+    fn measure(
+        &self,
+        test: Test,
+        name: &'static str,
+        sessions: &mut [Box<dyn Database>],
+    ) -> anyhow::Result<Measurement> {
         let duration = self.arguments.duration;
         let (progress, start) = (Progress::open_ended(name, Some(duration)), Instant::now());
         let work = &|client: u64, session: &mut dyn Database| {
@@ -231,7 +240,14 @@ impl Measurement {
         let statements = latencies.len();
         let percentile = |percent: usize| latencies[(statements * percent).div_ceil(100) - 1].as_nanos() as f64 / 1e6;
         let per_second = statements as f64 / time.as_secs_f64();
-        Self { name, statements, per_second, median_ms: percentile(50), p99_ms: percentile(99), max_ms: percentile(100) }
+        Self {
+            name,
+            statements,
+            per_second,
+            median_ms: percentile(50),
+            p99_ms: percentile(99),
+            max_ms: percentile(100),
+        }
     }
 }
 

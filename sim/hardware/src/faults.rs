@@ -38,10 +38,11 @@ pub enum FaultName {
     Transfer,
     Members,
     Failover,
+    Flood,
 }
 
 /// The word, the group and the description of each, in the order of the declaration.
-const TABLE: [(FaultName, &str, Option<FaultName>, &str); 23] = [
+const TABLE: [(FaultName, &str, Option<FaultName>, &str); 24] = [
     (FaultName::Crash, "crash", None, "nodes stop, in any of these ways"),
     (FaultName::Kill, "kill", Some(FaultName::Crash), "a process ends, and its writes stay"),
     (FaultName::Terminate, "terminate", Some(FaultName::Crash), "a process is asked to shut down"),
@@ -65,6 +66,7 @@ const TABLE: [(FaultName, &str, Option<FaultName>, &str); 23] = [
     (FaultName::Transfer, "transfer", None, "a leader hands over"),
     (FaultName::Members, "members", None, "nodes join, leave or are replaced"),
     (FaultName::Failover, "failover", None, "a node is lost, and another promoted"),
+    (FaultName::Flood, "flood", None, "idle connections use up open files"),
 ];
 
 const ALIASES: [(&str, FaultName); 4] = [

@@ -9,7 +9,7 @@ use scenarios::{Client as _, Failure};
 use sim_core::verdict::Verdict;
 
 use super::client::{Database, LONG_TIMEOUT, RealClient, Session};
-use super::{Halt, PATIENCE, finding, schema};
+use super::{Halt, PATIENCE, UNPOISONED, finding, schema};
 
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS counter (id INTEGER PRIMARY KEY, n BIGINT NOT NULL)";
 const INSERT: &str = "INSERT INTO counter VALUES (1, 0) ON CONFLICT (id) DO NOTHING";
@@ -38,9 +38,20 @@ impl<'a> Counter<'a> {
         Ok(Self { database, session, last: 0, most: 0, comparisons: 0 })
     }
 
+    /// A client in the schema of the counter, which begins with the server of this number.
+    pub fn client(&self, server: u32) -> RealClient<'a> {
+        RealClient::new(self.database, server, self.session.clone())
+    }
+
+    /// Increments once through each server.
+    pub fn increment_everywhere(&mut self) -> Result<(), Halt> {
+        let servers = self.database.addresses.read().expect(UNPOISONED).len();
+        (0..servers as u32).try_for_each(|server| self.increment(server))
+    }
+
     /// Retries until an increment is acknowledged, and checks its result. It begins with the server of this number.
     pub fn increment(&mut self, server: u32) -> Result<(), Halt> {
-        let mut client = RealClient::new(self.database, server, self.session.clone());
+        let mut client = self.client(server);
         let result = client.patiently(async |client| {
             loop {
                 let result = client.execute(INCREMENT, &[]).await;

@@ -16,6 +16,7 @@ mod client;
 mod cluster;
 mod counter;
 mod faults;
+mod filler;
 mod pace;
 mod plan;
 mod report;
@@ -37,7 +38,7 @@ use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::faults::Selection;
 
 use self::client::Database;
-use self::cluster::Cluster;
+use self::cluster::{Cluster, Limits, Programs};
 use self::counter::Counter;
 pub(crate) use self::faults::fault_names;
 use self::faults::{Deck, Faults};
@@ -64,6 +65,11 @@ pub(crate) struct Arguments {
     /// The program of the nodes [default: orrery, beside this program]
     #[arg(long, value_name = "PATH", conflicts_with = "url")]
     program: Option<PathBuf>,
+    /// Start the nodes with this older program, and upgrade them one by one while the clients work
+    #[arg(long, value_name = "PATH", conflicts_with = "url")]
+    upgrade_from: Option<PathBuf>,
+    #[command(flatten)]
+    limits: Limits,
     /// What happens to the nodes: none, full, or a list like kill,partition
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "full", conflicts_with = "url")]
     faults: Vec<Selection>,
@@ -129,13 +135,14 @@ fn finding(checker: &str, anomaly: &str, message: String) -> Finding {
 /// Returns the exit code.
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let nodes = arguments.nodes.map_or(0, usize::from);
-    let deck = Deck::new(&arguments.faults, nodes)
+    let deck = Deck::new(arguments, nodes)
         .with_context(|| format!("--faults does not fit a real cluster with --nodes {nodes}"))?;
-    let program = arguments.nodes.map(|_| find_program(arguments.program.as_deref())).transpose()?;
-    let (database, servers) = match &program {
-        Some(program) => {
+    let programs = arguments.nodes.map(|_| find_programs(arguments)).transpose()?;
+    let (database, servers) = match &programs {
+        Some(Programs { current, old }) => {
             let database = Database { addresses: RwLock::default(), is_orrery: true, clock: WallClock::start() };
-            (database, format!("{nodes} × {}", program.display()))
+            let from = old.as_ref().map(|old| format!(", upgraded from {}", old.display())).unwrap_or_default();
+            (database, format!("{nodes} × {}{from}", current.display()))
         }
         None => reach(&arguments.url)?,
     };
@@ -151,8 +158,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     }
 
     let mut run = Run { arguments, database: &database, plan, folder: &folder, schemas: Vec::new(), report };
-    let result = if let Some(program) = program {
-        run.on_cluster(program, deck, Arc::clone(&database))
+    let result = if let Some(programs) = programs {
+        run.on_cluster(programs, deck, Arc::clone(&database))
     } else {
         let result = run.rounds(None);
         run.remove_schemas();
@@ -178,8 +185,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     Ok(report.outcome.exit_code())
 }
 
-fn find_program(given: Option<&Path>) -> anyhow::Result<PathBuf> {
-    let path = match given {
+fn find_programs(arguments: &Arguments) -> anyhow::Result<Programs> {
+    let path = match &arguments.program {
         Some(path) => std::path::absolute(path)?,
         None => std::env::current_exe().context("cannot find this program")?.with_file_name("orrery"),
     };
@@ -188,7 +195,11 @@ fn find_program(given: Option<&Path>) -> anyhow::Result<PathBuf> {
         "there is no {}: build it with `cargo build -p cli`, or name it with --program",
         path.display()
     );
-    Ok(path)
+    let old = arguments.upgrade_from.as_ref().map(std::path::absolute).transpose()?;
+    if let Some(old) = &old {
+        ensure!(old.is_file(), "there is no {}: give --upgrade-from the program of an earlier release", old.display());
+    }
+    Ok(Programs { current: path, old })
 }
 
 /// Logs in to each server once, so that a wrong URL is no verdict. Returns the database, and its description.
@@ -217,10 +228,20 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn on_cluster(&mut self, program: PathBuf, deck: Deck, database: Arc<Database>) -> Result<(), Halt> {
-        let mut cluster = Cluster::new(program, self.folder.to_owned(), database)?;
+    fn on_cluster(&mut self, programs: Programs, deck: Deck, database: Arc<Database>) -> Result<(), Halt> {
+        let mut cluster = Cluster::new(programs, self.arguments.limits, self.folder.to_owned(), database)?;
+        let result = self.start_and_play(&mut cluster, deck);
+        if result.is_err()
+            && let Err(error) = cluster.save_disks()
+        {
+            eprintln!("warning: the data of the nodes are not saved: {error:#}");
+        }
+        result
+    }
+
+    fn start_and_play(&mut self, cluster: &mut Cluster, deck: Deck) -> Result<(), Halt> {
         cluster.start(self.arguments.nodes.map_or(0, usize::from))?;
-        let mut faults = (!deck.is_empty()).then(|| Faults::new(&mut cluster, deck, self.arguments.seed));
+        let mut faults = (!deck.is_empty()).then(|| Faults::new(cluster, deck, self.arguments.seed));
         let result = self.rounds(faults.as_mut());
         match &result {
             // A node that has ended explains why the others do not answer.

@@ -16,7 +16,7 @@ use super::counter::Counter;
 use super::faults::Faults;
 use super::pace::Pace;
 use super::report::{Counts, Report};
-use super::{Halt, PATIENCE, UNPOISONED, finding};
+use super::{Halt, PATIENCE, finding};
 use crate::host::{interrupt, stacks};
 
 /// Every other client gives up after this time, so that it leaves a paused node while its statement is still there.
@@ -58,8 +58,7 @@ impl<'a> Round<'a> {
             if let Some(faults) = faults {
                 faults.cluster.settle()?;
             }
-            let servers = self.database.addresses.read().expect(UNPOISONED).len();
-            (0..servers as u32).try_for_each(|server| counter.increment(server))?;
+            counter.increment_everywhere()?;
             self.read_finally(report)
         });
         // A wrong answer says more than a cluster that has stopped, so the history is judged in any case.

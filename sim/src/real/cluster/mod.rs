@@ -3,12 +3,16 @@
 //! Nodes have numbers in the order in which they were started. The node with the number 3 has the directory `node-3` and the
 //! log `node-3.log` in the folder of the run. `faults.log` there says what was done to whom, and which id each node has got.
 
+mod disk;
+mod limits;
+mod members;
 mod process;
 mod proxy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::OpenOptions;
 use std::io::{self, Read as _};
+use std::net::TcpStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
 use std::process::{Command, ExitStatus, Stdio};
@@ -19,13 +23,15 @@ use anyhow::{Context as _, anyhow};
 use commands::files;
 use rustix::process::Signal;
 use serde::Deserialize;
-use sim_clients::postgres::Address;
+use sim_clients::postgres::{Address, Connection};
 use sim_core::verdict::{Finding, Verdict};
 
+use self::disk::SmallDisk;
+pub(super) use self::limits::{Limits, PortKind};
 use self::process::{Group, Port, Process};
 pub(super) use self::proxy::Cut;
 use self::proxy::{Network, Proxy};
-use super::client::Database;
+use super::client::{APPLICATION, Database, LONG_TIMEOUT};
 use super::{Halt, PATIENCE, UNPOISONED, finding};
 use crate::host::WallClock;
 
@@ -35,13 +41,24 @@ const POLL: Duration = Duration::from_millis(150);
 /// How many of the last lines of a node's log are evidence.
 const SHOWN_LINES: usize = 12;
 
+pub(super) struct Programs {
+    pub current: PathBuf,
+    /// That of the first nodes, until they are upgraded.
+    pub old: Option<PathBuf>,
+}
+
 pub(super) struct Cluster {
-    program: PathBuf,
+    programs: Programs,
+    limits: Limits,
     folder: PathBuf,
     database: Arc<Database>,
     network: Arc<Network>,
     /// By their numbers.
     nodes: BTreeMap<usize, Node>,
+    /// The node of the last failed join. It keeps its ports while the others may dial them.
+    abandoned: Option<Node>,
+    /// The connections of a flood.
+    idle: Vec<TcpStream>,
     /// How many numbers were given out.
     started: usize,
     /// Whether all nodes were ready, and nothing has been done to them since.
@@ -56,6 +73,14 @@ struct Node {
     sql: Port,
     peer: Port,
     proxy: Proxy,
+    disk: Option<SmallDisk>,
+    old_program: Option<PathBuf>,
+}
+
+impl Node {
+    fn address(&self) -> Address {
+        Address::new(self.sql.address, "orrery", "orrery")
+    }
 }
 
 enum State {
@@ -81,40 +106,64 @@ struct Member {
 
 impl Cluster {
     /// It has no nodes yet. It keeps the addresses of the database up to date.
-    pub fn new(program: PathBuf, folder: PathBuf, database: Arc<Database>) -> anyhow::Result<Self> {
+    pub fn new(programs: Programs, limits: Limits, folder: PathBuf, database: Arc<Database>) -> anyhow::Result<Self> {
         let group = Group::new().context("cannot start sh, which ends the nodes with this program")?;
         let (network, nodes) = (Arc::default(), BTreeMap::new());
-        Ok(Self { program, folder, database, network, nodes, started: 0, is_settled: false, group })
+        Ok(Self {
+            programs,
+            limits,
+            folder,
+            database,
+            network,
+            nodes,
+            abandoned: None,
+            idle: Vec::new(),
+            started: 0,
+            is_settled: false,
+            group,
+        })
     }
 
     pub fn start(&mut self, nodes: usize) -> Result<(), Halt> {
         self.add()?;
         self.settle()?;
         (1..nodes).try_for_each(|_| self.add())?;
+        // Nodes that join later have the current program.
+        self.programs.old = None;
         self.settle()
     }
 
     /// Starts a new node, and does not wait until it has joined.
     pub fn add(&mut self) -> Result<(), Halt> {
-        self.started += 1;
-        let number = self.started;
-        let (sql, peer) = (Port::reserve()?, Port::reserve()?);
-        let proxy = self.network.proxy(number, peer.address)?;
-        self.nodes.insert(number, Node { id: None, state: State::Down, sql, peer, proxy });
+        let number = self.prepare_node()?;
         self.launch(number)?;
         self.publish_addresses();
         Ok(())
     }
 
+    /// Returns the number of a new node that is down.
+    fn prepare_node(&mut self) -> Result<usize, Halt> {
+        self.started += 1;
+        let number = self.started;
+        let (sql, peer) = (Port::reserve()?, Port::reserve()?);
+        let proxy = self.network.proxy(number, peer.address)?;
+        let mount = |size| SmallDisk::mount(&self.group, &self.folder, &directory(number), size);
+        let disk = self.limits.disk_size.map(mount).transpose()?;
+        let old_program = self.programs.old.clone();
+        self.nodes.insert(number, Node { id: None, state: State::Down, sql, peer, proxy, disk, old_program });
+        Ok(number)
+    }
+
     fn publish_addresses(&self) {
-        let addresses = self.nodes.values().map(|node| Address::new(node.sql.address, "orrery", "orrery")).collect();
+        let addresses = self.nodes.values().map(Node::address).collect();
         *self.database.addresses.write().expect(UNPOISONED) = addresses;
     }
 
-    fn launch(&mut self, number: usize) -> Result<(), Halt> {
+    /// Starts a node that is down.
+    pub fn launch(&mut self, number: usize) -> Result<(), Halt> {
         self.act(&format!("start node-{number}"))?;
-        let Node { sql, peer, proxy, .. } = &self.nodes[&number];
-        let mut command = self.command();
+        let Node { sql, peer, proxy, old_program, .. } = &self.nodes[&number];
+        let mut command = self.limits.command(old_program.as_ref().unwrap_or(&self.programs.current));
         command.args(["serve", "--data", &directory(number)]);
         for (flag, address) in
             [("--listen", sql.address), ("--peer-listen", peer.address), ("--peer-advertise", proxy.address)]
@@ -133,15 +182,10 @@ impl Cluster {
         Ok(())
     }
 
-    fn command(&self) -> Command {
-        let mut command = Command::new(&self.program);
+    fn spawn(&self, command: &mut Command) -> anyhow::Result<Process> {
         // The path of a node's socket must be short.
         command.current_dir(&self.folder);
-        command
-    }
-
-    fn spawn(&self, command: &mut Command) -> anyhow::Result<Process> {
-        self.group.spawn(command).with_context(|| format!("cannot start {}", self.program.display()))
+        self.group.spawn(command).with_context(|| format!("cannot start {}", command.get_program().display()))
     }
 
     fn node(&mut self, number: usize) -> &mut Node {
@@ -200,7 +244,8 @@ impl Cluster {
 
     /// Runs a command of `orrery`. Returns what it has printed, or why it has failed.
     fn operate(&self, arguments: &[&str]) -> anyhow::Result<Result<String, String>> {
-        let mut process = self.spawn(self.command().args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
+        let mut command = Command::new(&self.programs.current);
+        let mut process = self.spawn(command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()))?;
         // What it prints fits the pipes.
         let Some(status) = process.wait(PATIENCE)? else { return Ok(Err(format!("no end within {PATIENCE:?}"))) };
         let mut text = String::new();
@@ -234,14 +279,18 @@ impl Cluster {
         Ok(None)
     }
 
-    /// Waits until each node is ready, and knows exactly the others as voters. All faults must be healed.
+    /// Waits until each node is ready, takes a client, and knows exactly the others as voters. All faults must be healed.
     pub fn settle(&mut self) -> Result<(), Halt> {
         let clock = WallClock::start();
         let mut waiting = if self.is_settled { Vec::new() } else { self.running() };
         // The newest come first, because the others are compared with their ids.
         while let Some(&number) = waiting.last() {
             self.check_processes()?;
-            match self.status(number)?.and_then(|status| self.check_status(&status)) {
+            let status = self.status(number)?;
+            if let Ok(status) = &status {
+                self.remove_abandoned(number, status)?;
+            }
+            match status.and_then(|status| self.check_status(&status)).and_then(|()| self.check_login(number)) {
                 Ok(()) => _ = waiting.pop(),
                 Err(why) if clock.elapsed() > PATIENCE => {
                     let what = format!("is not in order after {PATIENCE:?} without faults: {why}");
@@ -252,6 +301,12 @@ impl Cluster {
         }
         self.is_settled = true;
         Ok(())
+    }
+
+    /// The other clients would not notice a dead port, because they go on to the next node.
+    fn check_login(&self, number: usize) -> Result<(), String> {
+        let connection = Connection::open(&self.nodes[&number].address(), APPLICATION, LONG_TIMEOUT);
+        connection.map(drop).map_err(|why| format!("it takes no client: {why}"))
     }
 
     fn check_status(&self, status: &Status) -> Result<(), String> {
@@ -318,56 +373,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Gives the lead to a node of a settled cluster.
-    pub fn transfer(&mut self, number: usize) -> Result<(), Halt> {
-        self.act(&format!("transfer the lead to node-{number}"))?;
-        let id = self.id_of(number);
-        self.order("transfer", number, id, |status| status.leader == Some(id))
-    }
-
-    /// Repeats a command about the node `id` until it succeeds, or until the status shows that it has. An election can come
-    /// between.
-    fn order(&mut self, command: &str, via: usize, id: u8, is_done: impl Fn(Status) -> bool) -> Result<(), Halt> {
-        let clock = WallClock::start();
-        while let Err(why) = self.operate(&[command, &directory(via), &id.to_string()])? {
-            self.log(&format!("`orrery {command}` has failed: {why}"))?;
-            self.check_processes()?;
-            if self.status(via)?.is_ok_and(&is_done) {
-                break;
-            }
-            if clock.elapsed() > PATIENCE {
-                return Err(self.blame(
-                    via,
-                    command,
-                    &format!("has refused `orrery {command}` for {PATIENCE:?}: {why}"),
-                ));
-            }
-            std::thread::sleep(POLL);
-        }
-        Ok(())
-    }
-
-    fn id_of(&self, number: usize) -> u8 {
-        self.nodes[&number].id.expect("the cluster has settled")
-    }
-
-    /// Removes a node of a settled cluster, waits for its end unless it is down, and deletes its data.
-    pub fn remove(&mut self, number: usize) -> Result<(), Halt> {
-        self.act(&format!("remove node-{number}"))?;
-        let (id, state) = (self.id_of(number), std::mem::replace(&mut self.node(number).state, State::Down));
-        self.order("remove", self.running()[0], id, |status| status.members.iter().all(|member| member.id != id))?;
-        if let State::Running(process) = state {
-            self.await_end(number, process, "its removal")?;
-        }
-        self.nodes.remove(&number);
-        self.publish_addresses();
-        Ok(std::fs::remove_dir_all(self.folder.join(directory(number)))?)
-    }
-
     /// Ends all faults. It does not wait until the nodes are ready.
     pub fn heal(&mut self) -> Result<(), Halt> {
         self.act("heal")?;
         self.network.heal();
+        self.end_shortages()?;
         for number in self.nodes.keys().copied().collect::<Vec<_>>() {
             match std::mem::replace(&mut self.node(number).state, State::Down) {
                 State::Down => self.launch(number)?,
