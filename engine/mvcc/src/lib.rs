@@ -263,6 +263,10 @@ pub trait Transaction {
     }
     /// The isolation level, and whether the transaction is read-only.
     fn modes(&self) -> (Isolation, bool);
+    /// The position at which the present statement reads, if the transaction runs on a store.
+    fn snapshot_position(&self) -> Option<Version> {
+        None
+    }
     /// A flag that somebody sets to cancel the statements of the transaction.
     fn cancelled(&self) -> Option<&AtomicBool> {
         None

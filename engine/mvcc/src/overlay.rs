@@ -197,6 +197,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.present()
     }
 
+    fn snapshot_position(&self) -> Option<crate::Version> {
+        self.overlay.base.snapshot_position()
+    }
+
     fn modes(&self) -> (Isolation, bool) {
         self.overlay.base.modes()
     }

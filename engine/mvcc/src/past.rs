@@ -119,6 +119,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         if self.txn.is_in_the_past() { Some(&self.reader) } else { None }
     }
 
+    fn snapshot_position(&self) -> Option<crate::Version> {
+        Some(self.txn.snapshot())
+    }
+
     fn modes(&self) -> (Isolation, bool) {
         (self.txn.isolation(), self.txn.is_read_only())
     }

@@ -26,6 +26,8 @@ pub(super) enum Totality {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
     ChangesSequence,
+    /// May wait for a reservation as `nextval` does, but is no write.
+    TakesTransactionId,
     /// Adds a notification, for which the transaction must commit through the log.
     Notifies,
     /// Takes an advisory lock that ends with the transaction.
@@ -50,6 +52,10 @@ impl Scalar {
 
     pub(crate) const fn changes_sequence(self) -> Self {
         Self { effect: Some(Effect::ChangesSequence), ..self }
+    }
+
+    pub(crate) const fn takes_transaction_id(self) -> Self {
+        Self { effect: Some(Effect::TakesTransactionId), ..self }
     }
 
     pub(crate) const fn notifies(self) -> Self {

@@ -39,6 +39,7 @@ mod system;
 mod table;
 mod text;
 mod time;
+mod transaction;
 mod variadic;
 pub mod window;
 
@@ -425,7 +426,7 @@ impl Function {
     pub(crate) fn may_wait(&self) -> bool {
         matches!(
             self,
-            Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { effect: Some(Effect::ChangesSequence), .. })
+            Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { effect: Some(Effect::ChangesSequence | Effect::TakesTransactionId), .. })
         )
     }
 

@@ -61,6 +61,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     extensions::uuid::FUNCTIONS,
     super::monitoring::FUNCTIONS,
     super::login::FUNCTIONS,
+    super::transaction::FUNCTIONS,
 ];
 
 impl Registry {
@@ -123,6 +124,9 @@ impl Registry {
             function.common(types)?;
         }
         let known: Vec<String> = self.named(name).map(ToString::to_string).collect();
+        if let Some(refusal) = super::transaction::refusal(name).filter(|_| known.is_empty()) {
+            return Err(refusal);
+        }
         let given = types.iter().map(|datatype| datatype.map_or_else(|| "NULL".to_string(), |given| given.to_string()));
         let given = given.collect::<Vec<_>>().join(", ");
         let error = Error::new(SqlState::UNDEFINED_FUNCTION, format!("there is no function {name}({given})"));

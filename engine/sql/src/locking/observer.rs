@@ -78,6 +78,10 @@ impl Transaction for Observer<'_> {
 
     fn rollback_to(&mut self, _: Savepoint) {}
 
+    fn snapshot_position(&self) -> Option<engine_mvcc::Version> {
+        self.txn.snapshot_position()
+    }
+
     fn modes(&self) -> (Isolation, bool) {
         self.txn.modes()
     }

@@ -100,6 +100,24 @@ pub struct Block {
 #[doc(hidden)]
 pub struct Blocks(Latch<BTreeMap<u64, Block>>);
 
+impl Sequence {
+    /// The source of transaction ids. No catalog has it, so SQL cannot change it.
+    pub(crate) fn of_transaction_ids() -> Self {
+        Self {
+            id: 0,
+            name: QualifiedName::decode("transaction ids"),
+            // A part of the stored format: with another number, ids would repeat.
+            instance: u64::from_be_bytes(*b"xact ids"),
+            first: 1,
+            start: 1,
+            datatype: DataType::Integer,
+            steps: Steps { increment: 1, min: 1, max: i64::MAX, cycles: false },
+            cache: 1,
+            owner: None,
+        }
+    }
+}
+
 impl Steps {
     fn after(self, Position { last, is_used }: Position) -> Option<i64> {
         let next = last.checked_add(if is_used { self.increment } else { 0 });

@@ -6,7 +6,7 @@
 mod checks;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
@@ -65,6 +65,8 @@ pub struct Inputs {
     has_facts: AtomicBool,
     /// The position of the session's last commit; 0 before the first one.
     last_commit: AtomicU64,
+    /// 0 until the transaction asks for it.
+    transaction_id: AtomicI64,
     /// Those of the node or the database.
     pub caches: Arc<QueryCaches>,
     /// See [`Inputs::take_was_asked`].
@@ -147,6 +149,7 @@ impl Inputs {
             monitored: OnceLock::new(),
             has_facts: false.into(),
             last_commit: 0.into(),
+            transaction_id: 0.into(),
             caches: Arc::default(),
             was_asked: false.into(),
             is_counted: false.into(),
@@ -174,6 +177,9 @@ impl Inputs {
     /// A new statement begins.
     #[inline]
     pub fn begin(&self, time: Option<Time>, is_in_transaction: bool) {
+        if !is_in_transaction {
+            self.transaction_id.store(0, Relaxed);
+        }
         self.is_in_transaction.store(is_in_transaction, Relaxed);
         self.meter.begin();
         self.is_counted.store(false, Relaxed);
@@ -378,6 +384,21 @@ impl Inputs {
         let words = [self.seed[0], self.seed[1], self.seed[2], statement, count];
         let hash = Sha256::digest(words.map(u64::to_le_bytes).as_flattened());
         u128::from_le_bytes(*hash.first_chunk().expect("a hash has 32 bytes"))
+    }
+
+    /// `txid_current`. The id stays if the statement runs again or is rolled back to a savepoint.
+    pub(crate) fn transaction_id(&self) -> Result<i64, Error> {
+        self.draw(|draws| {
+            if self.transaction_id.load(Relaxed) == 0 {
+                let sequence = Sequence::of_transaction_ids();
+                let Some(id) = self.blocks.take(&sequence) else {
+                    draws.wanted = Some(Wanted { sequence, position: None, used: 0 });
+                    return Err(Error::new(SqlState::SEQUENCE_FIRST, "the transaction needs an id"));
+                };
+                self.transaction_id.store(id, Relaxed);
+            }
+            Ok(self.transaction_id.load(Relaxed))
+        })
     }
 
     /// `nextval`.
