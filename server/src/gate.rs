@@ -70,7 +70,6 @@ impl Gate {
             Some(_) => Encryption::Offered,
         };
         guard.max_message_size = settings.max_message_size;
-        guard.idle_in_transaction_timeout = settings.idle_in_transaction_session_timeout;
         let limit = settings.max_connections;
         let mut seat = self.regular.take(limit);
         if seat.is_none() {

@@ -67,6 +67,7 @@ async fn alter_system_outlives_a_kill() {
     let place = tempfile::tempdir().unwrap();
     let server = Server::start(place.path(), "--flush-entries 7").await;
     server.client.execute("ALTER SYSTEM SET max_connections = 50", &[]).await.unwrap();
+    server.run("ALTER SYSTEM SET lock_timeout = '2s'").await.unwrap();
     server.run("ALTER SYSTEM SET pool_size TO '8MB'").await.unwrap();
     assert_eq!(server.value("SHOW max_connections").await, "50");
     assert_eq!(
@@ -80,7 +81,7 @@ async fn alter_system_outlives_a_kill() {
         ("ALTER SYSTEM SET sync = off", SqlState::CANT_CHANGE_RUNTIME_PARAM),
         ("ALTER SYSTEM SET flush_entries = 8", SqlState::CANT_CHANGE_RUNTIME_PARAM),
         ("SET max_connections = 8", SqlState::CANT_CHANGE_RUNTIME_PARAM),
-        ("ALTER SYSTEM SET work_mem = '1MB'", SqlState::FEATURE_NOT_SUPPORTED),
+        ("ALTER SYSTEM SET role = orrery", SqlState::FEATURE_NOT_SUPPORTED),
         ("SELECT 1; ALTER SYSTEM RESET ALL", SqlState::ACTIVE_SQL_TRANSACTION),
         ("DO 'BEGIN EXECUTE ''ALTER SYSTEM RESET ALL''; END'", SqlState::ACTIVE_SQL_TRANSACTION),
     ] {
@@ -97,8 +98,10 @@ async fn alter_system_outlives_a_kill() {
     let server = Server::start(place.path(), "").await;
     let both = "SELECT current_setting('pool_size') || ' ' || current_setting('max_connections')";
     assert_eq!(server.value(both).await, "8MB 50");
+    assert_eq!(server.value("SHOW lock_timeout").await, "2s");
     server.run("ALTER SYSTEM RESET ALL").await.unwrap();
     assert_eq!(server.value("SHOW max_connections").await, "1000");
+    assert_eq!(server.value("SHOW lock_timeout").await, "0");
 }
 
 #[tokio::test]

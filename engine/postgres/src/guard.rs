@@ -19,7 +19,7 @@ pub struct Guard {
     pub reached_limit: Option<usize>,
     /// In bytes. Before the login, no message has more than 10,000.
     pub max_message_size: usize,
-    /// What the session's `idle_in_transaction_session_timeout` starts with.
+    /// What the session's `idle_in_transaction_session_timeout` starts with. Like an option of the client, it overrides all defaults.
     pub idle_in_transaction_timeout: Option<Duration>,
 }
 

@@ -117,7 +117,7 @@ pub use session::outdated::{Outdated, outdated_objects};
 pub use session::prepared::Prepared;
 pub use session::{SessionState, Step};
 pub use settings::inbox::{Delivery, Inbox, Notification};
-pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, Variables};
+pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, SessionDefault, Variables};
 #[doc(hidden)]
 pub use settings::{inbox::Subscription, learned::Learned, signals::Signals};
 #[doc(hidden)]

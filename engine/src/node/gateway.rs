@@ -316,7 +316,9 @@ impl Gateway {
         machine: &Machine<S>,
         out: &mut Ready,
     ) -> Result<(), Error> {
-        let limits = self.session(client).state.variables().limits();
+        let state = &mut self.session(client).state;
+        state.follow_server();
+        let limits = state.variables().limits();
         let statement = match self.statements.parse(sql, limits) {
             Ok(statement) => statement,
             Err(error) => {

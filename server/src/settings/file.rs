@@ -9,7 +9,6 @@ use toml::de::{DeTable, DeValue};
 
 use super::error::Error;
 use super::sources::{Assignment, Origin};
-use super::{Change, Definition, Settings};
 
 /// The file of ALTER SYSTEM, in the directory of the node.
 pub(super) const ALTERED: &str = "altered.toml";
@@ -50,12 +49,12 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Assignment>, Error> {
                 return Err(Error::wrong(
                     &origin,
                     format!("{name:?} is a table"),
-                    "write all settings at the top level",
+                    "quote a name with a dot, and write all settings at the top level",
                 ));
             }
             other => as_text(other).unwrap_or_else(|| text[value.span()].into()),
         };
-        assignments.push(Assignment::new(Definition::find(name, &origin)?, value.as_ref(), origin)?);
+        assignments.push(Assignment::named(name, value.as_ref(), origin)?);
     }
     Ok(assignments)
 }
@@ -77,25 +76,31 @@ fn as_text(value: &DeValue<'_>) -> Option<String> {
 pub(super) fn read_altered(data: &Path) -> Result<Vec<Assignment>, Error> {
     let path = data.join(ALTERED);
     let altered = if path.exists() { read(&path)? } else { Vec::new() };
-    match altered.iter().find(|assignment| assignment.definition.change == Change::Fixed) {
-        Some(Assignment { definition, origin, .. }) => Err(Error::wrong(
-            origin,
-            format!("{} cannot be set in this file", definition.name),
+    match altered.iter().find(|assignment| assignment.is_fixed()) {
+        Some(assignment) => Err(Error::wrong(&assignment.origin,
+            format!("{} cannot be set in this file", assignment.name()),
             "use a flag, a variable or the file of --config",
         )),
         None => Ok(altered),
     }
 }
 
+/// A string of JSON is also one of TOML, which only escapes one more character.
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string().replace('\u{7f}', r"\u007f")
+}
+
 /// Replaces the file durably. A crash leaves the old one or the new one.
 pub(super) fn write_altered(data: &Path, altered: &[Assignment]) -> Result<(), Error> {
     let mut text = String::from("# ALTER SYSTEM writes this file. Change it only while no server runs.\n");
-    let mut settings = Settings::default();
     for assignment in altered {
-        assignment.apply(&mut settings);
-        let Definition { name, show, .. } = assignment.definition;
-        // A string of JSON is also one of TOML.
-        writeln!(text, "{name} = {}", serde_json::Value::from(show(&settings))).expect("the text grows");
+        let name = assignment.name();
+        let key = if name.contains('.') { quoted(name) } else { name.into() };
+        writeln!(text, "{key} = {}", quoted(&assignment.text())).expect("the text grows");
+    }
+    // The next start would refuse it.
+    if text.len() as u64 > MAX_BYTES {
+        return Err(Error::wrong(&Origin::Statement, format!("{ALTERED} would be too large"), "RESET other settings"));
     }
     let (disk, unfinished) = (OsDisk::new(data.into()), format!("{ALTERED}.new"));
     let write = || {

@@ -8,6 +8,7 @@
 mod error;
 mod file;
 mod form;
+mod sessions;
 mod shared;
 mod sources;
 mod store;

@@ -8,17 +8,18 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-use engine::sql::{self, ServerSetting, ServerSettings, SqlState};
+use engine::sql::{self, ServerSetting, ServerSettings, SessionDefault, SqlState};
 use engine::storage::Engine;
 
 use super::error::Error;
 use super::sources::{Assignment, Layers, Origin, Sources};
-use super::{Change, DEFINITIONS, Definition, Settings, file};
+use super::{Change, DEFINITIONS, Definition, Settings, file, sessions};
 
 /// The settings of a server that runs. Clones share them.
 #[derive(Clone, Debug)]
 pub struct SharedSettings {
     current: Arc<RwLock<Arc<Settings>>>,
+    session_defaults: Arc<RwLock<Arc<[SessionDefault]>>>,
     /// Locked during a change. `None` if a program has given the values.
     loaded: Option<Arc<Mutex<Loaded>>>,
 }
@@ -46,7 +47,8 @@ struct Loaded {
 impl SharedSettings {
     /// Settings that never change.
     pub fn new(settings: Settings) -> Self {
-        Self { current: Arc::new(RwLock::new(Arc::new(settings))), loaded: None }
+        let session_defaults = Arc::new(RwLock::new(sessions::defaults(&settings, None)));
+        Self { current: Arc::new(RwLock::new(Arc::new(settings))), session_defaults, loaded: None }
     }
 
     /// Reads the sources, and what ALTER SYSTEM has left in the directory that they name.
@@ -59,6 +61,7 @@ impl SharedSettings {
         }
         let settings = layers.resolve();
         settings.check()?;
+        let session_defaults = Arc::new(RwLock::new(sessions::defaults(&settings, Some(&layers))));
         let of_values = DEFINITIONS.iter().map(|definition| (definition.name, layers.source(definition.name)));
         let loaded = Loaded {
             file: sources.file.clone(),
@@ -67,7 +70,7 @@ impl SharedSettings {
             followers: Vec::new(),
             engine: None,
         };
-        Ok(Self { loaded: Some(Arc::new(Mutex::new(loaded))), ..Self::new(settings) })
+        Ok(Self { loaded: Some(Arc::new(Mutex::new(loaded))), session_defaults, ..Self::new(settings) })
     }
 
     /// The values of this moment.
@@ -129,6 +132,7 @@ impl SharedSettings {
                 waiting.push(format!("{name} stays {value} until a restart makes it {wanted}"));
             }
         }
+        *self.session_defaults.write().unwrap_or_else(PoisonError::into_inner) = sessions::defaults(&next, Some(&layers));
         loaded.layers = layers;
         for Follower(follow) in &loaded.followers {
             follow(&next);
@@ -163,12 +167,12 @@ impl ServerSettings for SharedSettings {
             return Err(sql::Error::unsupported("ALTER SYSTEM on a server whose program gives its settings"));
         };
         let mut layers = loaded.layers.clone();
-        layers.altered.retain(|assignment| name.is_some_and(|name| name != assignment.definition.name));
+        layers.altered.retain(|assignment| name.is_some_and(|name| name != assignment.name()));
         if let Some(name) = name {
-            let definition = Definition::find(name, &Origin::Statement).map_err(as_sql(SqlState::UNDEFINED_OBJECT))?;
+            let change = if sessions::is_setting(name) { Change::Reload } else { Definition::find(name, &Origin::Statement).map_err(as_sql(SqlState::UNDEFINED_OBJECT))?.change };
             if let Some(value) = value {
-                check_alterable(definition, &layers)?;
-                let assignment = Assignment::new(definition, value.as_ref(), Origin::Statement);
+                check_alterable(name, change, &layers)?;
+                let assignment = Assignment::named(name, value.as_ref(), Origin::Statement);
                 layers.altered.push(assignment.map_err(as_sql(SqlState::INVALID_PARAMETER_VALUE))?);
             }
         }
@@ -180,12 +184,15 @@ impl ServerSettings for SharedSettings {
     fn reload(&self) -> Result<Vec<String>, sql::Error> {
         Self::reload(self).map_err(as_sql(SqlState::CONFIG_FILE_ERROR))
     }
+
+    fn session_defaults(&self) -> Option<Arc<[SessionDefault]>> {
+        Some(Arc::clone(&self.session_defaults.read().unwrap_or_else(PoisonError::into_inner)))
+    }
 }
 
-fn check_alterable(definition: &Definition, layers: &Layers) -> Result<(), sql::Error> {
-    let name = definition.name;
+fn check_alterable(name: &str, change: Change, layers: &Layers) -> Result<(), sql::Error> {
     let (problem, hint) = match layers.given_origin(name) {
-        _ if definition.change == Change::Fixed => {
+        _ if change == Change::Fixed => {
             (format!("ALTER SYSTEM cannot set {name}"), "start the server with a flag, a variable or a file")
         }
         Some(origin) => (

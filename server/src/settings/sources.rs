@@ -6,10 +6,10 @@ use std::ffi::{OsStr, OsString};
 use std::fmt;
 use std::path::PathBuf;
 
-use engine::sql::nearest;
+use engine::sql::{SessionDefault, nearest};
 
 use super::error::Error;
-use super::{DEFINITIONS, Definition, Settings};
+use super::{Change, DEFINITIONS, Definition, Settings, sessions};
 
 const PREFIX: &str = "ORRERY_";
 
@@ -43,9 +43,14 @@ pub enum Origin {
 /// A value that its setting allows.
 #[derive(Clone, Debug)]
 pub(super) struct Assignment {
-    pub definition: &'static Definition,
-    value: OsString,
+    content: Content,
     pub origin: Origin,
+}
+
+#[derive(Clone, Debug)]
+enum Content {
+    Server { definition: &'static Definition, value: OsString },
+    Sessions { name: String, value: String },
 }
 
 /// The assignments of all sources.
@@ -79,12 +84,11 @@ impl Definition {
 
     /// The error suggests a similar name, as a user of this origin would write it.
     pub(super) fn find(name: &str, origin: &Origin) -> Result<&'static Self, Error> {
-        let named = |name: &str| DEFINITIONS.iter().find(|definition| definition.name == name);
-        named(name).ok_or_else(|| {
-            let names = DEFINITIONS.iter().map(|definition| definition.name);
-            let hint = match (nearest(&name.to_ascii_lowercase().replace('-', "_"), names).and_then(named), origin) {
-                (Some(similar), Origin::Variable(_)) => format!("did you mean {}?", similar.variable()),
-                (Some(similar), _) => format!("did you mean {:?}?", similar.name),
+        DEFINITIONS.iter().find(|definition| definition.name == name).ok_or_else(|| {
+            let names = DEFINITIONS.iter().map(|definition| definition.name).chain(SessionDefault::names());
+            let hint = match (nearest(&name.to_ascii_lowercase().replace('-', "_"), names), origin) {
+                (Some(similar), Origin::Variable(_)) => format!("did you mean {PREFIX}{}?", similar.to_ascii_uppercase()),
+                (Some(similar), _) => format!("did you mean {similar:?}?"),
                 (None, _) => "`orrery serve --help` lists the settings".into(),
             };
             Error::wrong(origin, format!("there is no setting {name:?}"), hint)
@@ -98,11 +102,45 @@ impl Assignment {
             let problem = format!("{} cannot be {:?}", definition.name, value.to_string_lossy());
             return Err(Error::wrong(&origin, problem, format!("it must be {}", (definition.allowed)())));
         }
-        Ok(Self { definition, value: value.into(), origin })
+        Ok(Self { content: Content::Server { definition, value: value.into() }, origin })
+    }
+
+    /// For a setting of the server or of its sessions.
+    pub fn named(name: &str, value: &OsStr, origin: Origin) -> Result<Self, Error> {
+        // SQL folds these names, and PostgreSQL spells some with capitals.
+        let folded = name.to_ascii_lowercase();
+        if !sessions::is_setting(&folded) {
+            return Self::new(Definition::find(name, &origin)?, value, origin);
+        }
+        let value = sessions::checked_value(&folded, value, &origin)?;
+        Ok(Self { content: Content::Sessions { name: folded, value }, origin })
+    }
+
+    pub fn name(&self) -> &str {
+        match &self.content {
+            Content::Server { definition, .. } => definition.name,
+            Content::Sessions { name, .. } => name,
+        }
+    }
+
+    pub fn is_fixed(&self) -> bool {
+        matches!(&self.content, Content::Server { definition, .. } if definition.change == Change::Fixed)
+    }
+
+    /// The value as a file keeps it.
+    pub fn text(&self) -> String {
+        match &self.content {
+            Content::Server { definition, .. } => {
+                let mut settings = Settings::default();
+                self.apply(&mut settings);
+                (definition.show)(&settings)
+            }
+            Content::Sessions { value, .. } => value.clone(),
+        }
     }
 
     pub fn apply(&self, settings: &mut Settings) {
-        (self.definition.set)(settings, &self.value).expect("the value was checked");
+        if let Content::Server { definition, value } = &self.content { (definition.set)(settings, value).expect("the value was checked"); }
     }
 }
 
@@ -117,7 +155,7 @@ impl Sources {
                 continue;
             }
             let origin = Origin::Variable(variable.to_string());
-            given.push(Assignment::new(Definition::find(&name.to_ascii_lowercase(), &origin)?, value, origin)?);
+            given.push(Assignment::named(&name.to_ascii_lowercase(), value, origin)?);
         }
         for (definition, value) in &self.flags {
             given.push(Assignment::new(definition, value, Origin::Flag(definition.flag()))?);
@@ -144,14 +182,22 @@ impl Layers {
         settings
     }
 
+    /// The names and values of the settings that only sessions have. A later one overrides an earlier one.
+    pub fn of_sessions(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.file.iter().chain(&self.altered).chain(&self.given).filter_map(|assignment| match &assignment.content {
+            Content::Sessions { name, value } => Some((name.as_str(), value.as_str())),
+            Content::Server { .. } => None,
+        })
+    }
+
     /// The flag or the variable that decides a setting.
     pub fn given_origin(&self, name: &str) -> Option<&Origin> {
-        self.given.iter().rfind(|assignment| assignment.definition.name == name).map(|assignment| &assignment.origin)
+        self.given.iter().rfind(|assignment| assignment.name() == name).map(|assignment| &assignment.origin)
     }
 
     /// The source that decides a setting, as `pg_settings` names it.
     pub fn source(&self, name: &str) -> &'static str {
-        let has = |layer: &[Assignment]| layer.iter().any(|assignment| assignment.definition.name == name);
+        let has = |layer: &[Assignment]| layer.iter().any(|assignment| assignment.name() == name);
         match self.given_origin(name) {
             Some(Origin::Flag(_)) => "command line",
             Some(_) => "environment variable",

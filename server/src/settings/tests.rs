@@ -4,7 +4,7 @@ use std::path::Path;
 use engine::disk::MemDisk;
 use engine::node::Freshness;
 use engine::plugin::Plugins;
-use engine::sql::ServerSettings;
+use engine::sql::{ServerSettings, SessionDefault};
 use engine::storage::Storage as _;
 
 use super::*;
@@ -59,6 +59,28 @@ fn a_flag_overrides_a_variable_which_overrides_alter_system_which_overrides_the_
     assert_eq!(of("max_connections"), ("22", "ALTER SYSTEM"));
     assert_eq!(of("raft_log_size"), ("11MB", "configuration file"));
     assert_eq!(of("pool_size"), ("64MB", "default"));
+}
+
+#[test]
+fn session_defaults_have_the_same_precedence_and_outlive_a_restart() {
+    let place = tempfile::tempdir().unwrap();
+    let file = "lock_timeout = 1\nTimeZone = 'UTC'\noptimizer = true";
+    let sources = sources(place.path(), file, &[("ORRERY_OPTIMIZER", "off")], &[]);
+    let shared = SharedSettings::load(&sources).unwrap();
+    shared.alter(Some("lock_timeout"), Some("2s")).unwrap();
+    shared.alter(Some("app.odd"), Some("\"\n\u{7f}")).unwrap();
+    for (name, value) in [("optimizer", "on"), ("work_mem", "1TB"), ("jit", "on"), ("application_name", "\0")] {
+        shared.alter(Some(name), Some(value)).unwrap_err();
+    }
+    let expected = [
+        SessionDefault::new("app.odd", "\"\n\u{7f}", "ALTER SYSTEM"),
+        SessionDefault::new("lock_timeout", "2s", "ALTER SYSTEM"),
+        SessionDefault::new("optimizer", "off", "environment variable"),
+        SessionDefault::new("timezone", "UTC", "configuration file"),
+    ];
+    for settings in [shared, SharedSettings::load(&sources).unwrap()] {
+        assert_eq!(settings.session_defaults().unwrap()[..], expected);
+    }
 }
 
 #[test]

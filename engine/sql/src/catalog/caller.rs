@@ -4,7 +4,7 @@ use crate::catalog::Catalog;
 use crate::error::{Error, Failure, no_session};
 use crate::settings::inputs::Inputs;
 use crate::settings::{Pending, Variables};
-use crate::syntax::ast::Setting;
+use crate::syntax::ast::{Setting, UserSetting};
 use crate::types::{CastContext, Style, TimestampTz, Value, Zone};
 use engine_mvcc::Transaction;
 
@@ -67,7 +67,15 @@ impl<'a> Caller<'a> {
     /// become that user.
     pub fn set(self, setting: Setting) -> Result<(), Failure> {
         let (txn, mut variables) = (self.txn()?, self.variables()?);
-        let pending = Pending { identity: Catalog::of_session(txn, Some(&variables)).identify(&setting)?, setting };
+        let catalog = Catalog::of_session(txn, Some(&variables));
+        let identity = catalog.identify(&setting)?;
+        let defaults = match (setting.name.as_deref().and_then(UserSetting::named), identity, &setting.value) {
+            (Some(UserSetting::Login), Some(identity), Some(name)) => {
+                catalog.login_defaults(&catalog.role_numbered(identity.id, name)?, &variables)?
+            }
+            _ => Vec::new(),
+        };
+        let pending = Pending { setting, identity, defaults };
         variables.apply(&pending)?;
         if pending.identity.is_some() {
             Catalog::of_session(txn, Some(&variables)).user()?;

@@ -13,6 +13,7 @@
 //! | `7`, number of a role | its password |
 //! | `8`, … | which objects [refer](referrers) to which |
 //! | `9`, table number, index id | how far an unfinished index [is filled](progress) |
+//! | `10`, number of a role | the [defaults] of its sessions |
 //! | `30`, table number | the [statistics that a node collected](estimates) |
 //!
 //! The objects of a schema share one namespace. Catalog reads are [`Read::Schema`], which every
@@ -21,6 +22,7 @@
 
 mod caller;
 pub(crate) mod checks;
+mod defaults;
 mod definitions;
 pub(crate) mod estimates;
 mod object;
@@ -55,6 +57,7 @@ use engine_storage::KeyRange;
 use engine_storage::encoding::{keycode, value};
 
 pub(crate) use caller::Caller;
+pub(crate) use defaults::Defaults;
 pub(crate) use definitions::Enumeration;
 pub(crate) use object::Object;
 pub use object::stored_table;

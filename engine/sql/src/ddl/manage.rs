@@ -92,6 +92,9 @@ impl Change<'_> {
             Managed::Unlisten(which) => Signal::Subscribe(Subscription::Unlisten(which.clone())).add(Some(self.txn))?,
             Managed::Notify { channel, payload } => Signal::notify(channel, payload)?.add(Some(self.txn))?,
             Managed::AlterSystem(setting) => self.alter_system(setting)?,
+            Managed::SessionDefault { role, database, setting } => {
+                self.set_session_default(role.as_deref(), database.as_deref(), setting)?;
+            }
             Managed::DiscardTemporary { of_others } => self.discard(*of_others)?,
             Managed::DiscardOrphansOfNode(node) => self.discard_orphans_of(*node)?,
             Managed::Estimate(prefixes) => return self.estimate(prefixes),

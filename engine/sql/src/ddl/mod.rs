@@ -11,6 +11,7 @@ pub(crate) mod concurrent;
 mod constraints;
 mod copy;
 mod create;
+mod defaults;
 mod drop;
 pub(crate) mod estimate;
 mod index;

@@ -111,6 +111,7 @@ impl Change<'_> {
                 member.put(self.txn)?;
             }
         }
+        self.drop_session_defaults(id)?;
         Ok(self.txn.delete(Role::key(&name))?)
     }
 

@@ -3,8 +3,8 @@
 use super::{Change, Result};
 use crate::error::{Error, SqlState};
 use crate::settings::inputs::Inputs;
-use crate::settings::is_of_session;
-use crate::syntax::ast::Setting;
+use crate::settings::{canonical, is_of_session};
+use crate::syntax::ast::{Setting, UserSetting};
 
 impl Change<'_> {
     pub(super) fn alter_system(&self, Setting { name, value, .. }: &Setting) -> Result<()> {
@@ -17,12 +17,13 @@ impl Change<'_> {
         let server = variables.server("ALTER SYSTEM")?;
         if let Some(name) = name
             && is_of_session(name)
+            && (server.session_defaults().is_none() || UserSetting::named(name).is_some())
             && !server.list().iter().any(|setting| setting.name == name)
         {
             let error = Error::unsupported(format!("ALTER SYSTEM for {name}, a setting of sessions,"));
-            return Err(error.with_hint("use SET, or the options of the connection").into());
+            return Err(error.with_hint("use ALTER ROLE, SET, or the options of the connection").into());
         }
-        for notice in server.alter(name.as_deref(), value.as_deref())? {
+        for notice in server.alter(name.as_deref().map(canonical), value.as_deref())? {
             self.notice(notice);
         }
         Ok(())

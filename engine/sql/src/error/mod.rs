@@ -121,6 +121,7 @@ states! {
     /// There is no cursor or portal with this name.
     INVALID_CURSOR_NAME = b"34000";
     /// There is no such schema.
+    INVALID_CATALOG_NAME = b"3D000", "invalid_catalog_name";
     INVALID_SCHEMA_NAME = b"3F000", "invalid_schema_name";
     INVALID_GRANT = b"0LP01";
     DUPLICATE_SCHEMA = b"42P06", "duplicate_schema";

@@ -66,6 +66,15 @@ impl SessionState {
         Some(reported)
     }
 
+    /// Takes new defaults of the server, unless a transaction is open.
+    #[inline]
+    #[doc(hidden)]
+    pub fn follow_server(&mut self) {
+        if self.open.is_none() {
+            self.variables.follow_server();
+        }
+    }
+
     /// The open transaction.
     pub fn txn(&self) -> Option<&Txn> {
         self.open.as_ref().map(|open| &open.txn)

@@ -1,9 +1,10 @@
 //! The settings of a session, for SET, RESET and SHOW. They include the limits of statements.
 //!
-//! A setting has an initial value, which is fixed or given by [`Options`]. The operator of the database may also give
+//! A setting has an initial value, which is fixed, given by [`Options`], or a [default](defaults). The operator of the database may also give
 //! a maximum. Where there is no clock, [`STEPS_PER_MILLISECOND`] steps count as one millisecond of `statement_timeout`.
 
 pub(crate) mod allowance;
+mod defaults;
 mod definitions;
 pub(crate) mod inbox;
 pub mod inputs;
@@ -19,9 +20,12 @@ pub(crate) mod signals;
 mod texts;
 mod users;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::defaults::Given;
+pub use self::defaults::SessionDefault;
+pub(crate) use self::defaults::Source;
 use self::definitions::DEFINITIONS;
 pub use self::options::{Locking, Options, STEPS_PER_MILLISECOND, Settings};
 pub(crate) use self::planner::Planner;
@@ -39,7 +43,8 @@ use crate::types::{Dialect, Value, Zone};
 use engine_mvcc::Isolation;
 
 /// What SHOW and `current_setting` know besides the settings that can be set.
-const CONSTANTS: [(&str, &str); 7] = [
+const CONSTANTS: [(&str, &str); 8] = [
+    ("in_hot_standby", "off"),
     ("lc_collate", "C"),
     ("lc_ctype", "C"),
     ("max_identifier_length", "128"),
@@ -54,8 +59,10 @@ const CONSTANTS: [(&str, &str); 7] = [
 pub(crate) struct Shown {
     pub name: &'static str,
     pub value: String,
-    /// The value of a new session.
+    /// The value after RESET.
     pub initial: String,
+    pub built_in: String,
+    pub source: &'static str,
     pub about: &'static str,
     /// PostgreSQL's name for the type.
     pub datatype: &'static str,
@@ -63,11 +70,12 @@ pub(crate) struct Shown {
 }
 
 /// The settings of a session.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Variables {
     values: Values,
-    /// The initial values, and the maxima of the limits.
-    given: Arc<(Values, Settings)>,
+    given: Arc<Given>,
+    /// The settings that the session has set and not reset. No default changes these.
+    set_names: Option<Arc<BTreeSet<String>>>,
     inputs: Option<Arc<Inputs>>,
 }
 
@@ -139,6 +147,13 @@ struct Definition {
     about: &'static str,
 }
 
+/// A SET to the value in effect makes no difference.
+impl PartialEq for Variables {
+    fn eq(&self, other: &Self) -> bool {
+        self.values == other.values && self.given == other.given && self.inputs == other.inputs
+    }
+}
+
 impl Default for Variables {
     fn default() -> Self {
         Self::new(Options::default(), Settings::UNLIMITED)
@@ -178,7 +193,7 @@ impl Variables {
             lookup: Arc::new(Lookup { search_path: PUBLIC.into(), row_security: true, ..Lookup::default() }),
             texts: None,
         };
-        Self { given: Arc::new((values.clone(), most)), values, inputs: None }
+        Self { given: Arc::new(Given::new(&values, most)), values, set_names: None, inputs: None }
     }
 
     #[must_use]
@@ -282,6 +297,12 @@ impl Variables {
     pub(crate) fn set_modes(&mut self, isolation: Option<Isolation>, read_only: Option<bool>) {
         self.values.isolation = isolation.unwrap_or(self.values.isolation);
         self.values.read_only = read_only.unwrap_or(self.values.read_only);
+        if isolation.is_some() {
+            self.note_set("default_transaction_isolation", true);
+        }
+        if read_only.is_some() {
+            self.note_set("default_transaction_read_only", true);
+        }
     }
 
     /// Applies SET, RESET or SET TRANSACTION outside of a transaction.
@@ -311,7 +332,17 @@ impl Variables {
     /// # Errors
     /// If there is no such setting, or if it cannot have such a value.
     pub(crate) fn set(&mut self, setting: &Setting) -> Result<(), Error> {
-        let (initial, most) = &*self.given;
+        self.set_value(setting)?;
+        match (&setting.name, &mut self.set_names) {
+            (Some(name), _) => self.note_set(name, setting.value.is_some()),
+            (None, Some(names)) => Arc::make_mut(names).retain(|name| UserSetting::named(name).is_some()),
+            (None, None) => {}
+        }
+        Ok(())
+    }
+
+    fn set_value(&mut self, setting: &Setting) -> Result<(), Error> {
+        let Given { initial, most, .. } = &*self.given;
         let Setting { name, value, .. } = setting;
         let Some(name) = name else {
             // As in PostgreSQL, the user stays.
@@ -325,7 +356,7 @@ impl Variables {
             return self.values.set_text(name, value.as_ref().or(initial).map(String::as_str));
         }
         if let Some(which) = UserSetting::named(name) {
-            return self.set_user(which, value.as_deref(), None);
+            return self.set_user(which, &setting.clone().into());
         }
         let unknown = |error| if self.find_of_server(name).is_some() { server::cannot_set(name) } else { error };
         let Definition { name, form, .. } = definition(name).map_err(unknown)?;
@@ -409,11 +440,14 @@ impl Variables {
 
     /// All settings, for `pg_settings` and `current_setting`.
     pub(crate) fn listed(&self, modes: (Isolation, bool)) -> Vec<Shown> {
-        let initial = Self { values: self.given.0.clone(), ..self.clone() };
+        let initial = Self { values: self.given.initial.clone(), ..self.clone() };
+        let built_in = Self { values: self.given.built_in.clone(), ..self.clone() };
         let defined = DEFINITIONS.iter().map(|definition| Shown {
             name: definition.name,
             value: self.value(definition),
             initial: initial.value(definition),
+            built_in: built_in.value(definition),
+            source: self.source(definition.name),
             about: definition.about,
             datatype: match definition.form {
                 Form::Switch(_) => "bool",
@@ -429,7 +463,9 @@ impl Variables {
             let (name, value) = self.show(name, modes).ok()?;
             Some(Shown {
                 name,
-                initial: value.clone(),
+                initial: initial.show(name, modes).ok()?.1,
+ built_in: built_in.show(name, modes).ok()?.1,
+ source: self.source(name),
                 value,
                 about: "",
                 datatype: "string",
@@ -472,8 +508,13 @@ pub(crate) fn is_of_session(name: &str) -> bool {
     texts::is_one(name) || DEFINITIONS.iter().any(|definition| definition.name == name)
 }
 
+/// The name under which a setting is listed.
+pub(crate) fn canonical(name: &str) -> &str {
+    if name == "time_zone" { "timezone" } else { name }
+}
+
 fn definition(name: &str) -> Result<&'static Definition, Error> {
-    let name = if name == "time_zone" { "timezone" } else { name };
+    let name = canonical(name);
     DEFINITIONS.iter().find(|definition| definition.name == name).ok_or_else(|| {
         let error = Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no setting {name:?}"));
         match nearest(name, DEFINITIONS.iter().map(|definition| definition.name)) {

@@ -1,8 +1,9 @@
 //! The settings of the server that a session runs in. The host keeps them, and SQL shows and changes them through it.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
-use super::Variables;
+use super::{SessionDefault, Variables};
 use crate::error::{Error, SqlState};
 
 /// What a host lets SQL do with its settings. A statement can run twice, so a second call must do no harm.
@@ -15,6 +16,11 @@ pub trait ServerSettings: Debug + Send + Sync {
 
     /// `pg_reload_conf`. Returns notices for the client.
     fn reload(&self) -> Result<Vec<String>, Error>;
+
+    /// `None` if the host keeps no defaults of sessions. Each transaction asks, so return the same `Arc` until they change.
+    fn session_defaults(&self) -> Option<Arc<[SessionDefault]>> {
+        None
+    }
 }
 
 /// A setting of the server. The fields are columns of `pg_settings`.

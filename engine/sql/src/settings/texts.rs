@@ -75,6 +75,11 @@ pub(super) fn honoured() -> impl Iterator<Item = (&'static str, &'static str)> {
     names().zip(ABOUT)
 }
 
+/// The value that a setting without an effect keeps, unless it is this one.
+pub(super) fn holds_instead(name: &str, value: &str) -> Option<&'static str> {
+    initial(IGNORED, name).filter(|holds| !holds.eq_ignore_ascii_case(value))
+}
+
 pub(super) fn is_one(name: &str) -> bool {
     name.contains('.') || names().any(|known| known == name)
 }
@@ -172,7 +177,7 @@ impl Variables {
 
     pub(crate) fn tell_if_ignored(&self, Setting { name, value, .. }: &Setting) {
         if let (Some(name), Some(value)) = (name, value)
-            && let Some(holds) = initial(IGNORED, name).filter(|holds| !holds.eq_ignore_ascii_case(value))
+            && let Some(holds) = holds_instead(name, value)
         {
             self.notice(format!("the setting {name} has no effect, and stays {holds:?}"));
         }

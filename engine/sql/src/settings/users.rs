@@ -1,11 +1,11 @@
 //! The settings that name the session's user: `login`, `session_authorization` and `role`.
 //!
-//! `login` is set once, as the last step of a connection's start. The settings at that moment become the initial ones, to
-//! which RESET returns.
+//! `login` is set once, as the last step of a connection's start. The settings at that moment and the
+//! [defaults](super::defaults) become the initial ones, to which RESET returns.
 
 use std::sync::Arc;
 
-use super::{Setting, Variables};
+use super::{Setting, Source, Variables};
 use crate::error::{Error, SqlState};
 use crate::names::{Identity, Lookup, User};
 use crate::syntax::ast::UserSetting;
@@ -16,19 +16,22 @@ pub struct Pending {
     pub setting: Setting,
     /// The role that its value names, if it is a [`UserSetting`].
     pub identity: Option<Identity>,
+    /// For a login, the defaults from the catalog.
+    pub defaults: Vec<(Source, Pending)>,
 }
 
 impl From<Setting> for Pending {
     fn from(setting: Setting) -> Self {
-        Self { setting, identity: None }
+        Self { setting, identity: None, defaults: Vec::new() }
     }
 }
 
 impl Variables {
     /// Like [`Variables::set`], and keeps the identity of a user.
-    pub(crate) fn apply(&mut self, Pending { setting, identity }: &Pending) -> Result<(), Error> {
+    pub(crate) fn apply(&mut self, pending: &Pending) -> Result<(), Error> {
+        let setting = &pending.setting;
         match setting.name.as_deref().and_then(UserSetting::named) {
-            Some(which) => self.set_user(which, setting.value.as_deref(), *identity),
+            Some(which) => self.set_user(which, pending),
             None => self.set(setting),
         }
     }
@@ -36,11 +39,16 @@ impl Variables {
     pub(super) fn set_user(
         &mut self,
         which: UserSetting,
-        name: Option<&str>,
-        identity: Option<Identity>,
+        pending: &Pending,
     ) -> Result<(), Error> {
-        let user = name.map(|name| User { name: name.into(), identity });
-        let Lookup { authorization, role, .. } = &*self.given.0.lookup;
+        let user = pending.setting.value.clone().map(|name| User { name, identity: pending.identity });
+        if which == UserSetting::Authorization {
+            self.note_set("session_authorization", user.is_some());
+        }
+        if which != UserSetting::Login {
+            self.note_set("role", user.is_some());
+        }
+        let Lookup { authorization, role, .. } = &*self.given.initial.lookup;
         let lookup = Arc::make_mut(&mut self.values.lookup);
         match (which, user) {
             (UserSetting::Role, Some(user)) if user.name == "none" => lookup.role = User::default(),
@@ -53,7 +61,7 @@ impl Variables {
             (UserSetting::Login, user) if user.as_ref().unwrap_or(&User::default()) == &lookup.login => {}
             (UserSetting::Login, Some(user)) if lookup.login == User::default() => {
                 lookup.login = user;
-                Arc::make_mut(&mut self.given).0 = self.values.clone();
+                self.take_defaults(&pending.defaults)?;
             }
             (UserSetting::Login, _) => {
                 let error = Error::new(SqlState::INVALID_PARAMETER_VALUE, "the login of a session cannot change");

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::references::Reference;
-use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, oid};
+use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, defaults, oid};
 use crate::catalog::{Catalog, EVERYBODY, Role, WITHHELD};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::Privilege;
@@ -126,19 +126,23 @@ pub(super) fn word(privilege: Privilege) -> Value {
 }
 
 /// What everybody sees, whether or not a role has a password.
-pub(super) const HIDDEN_PASSWORD: &str = "********";
+const HIDDEN_PASSWORD: &str = "********";
 
 /// `pg_authid`.
 pub(super) fn roles_with_passwords(listing: &Listing, catalog: &Catalog<'_>) -> Result<Vec<Known>> {
     catalog.require_superuser("reading pg_authid")?;
-    roles(listing, |role| Ok(catalog.password(role.id)?.map(|verifier| verifier.to_string()).into()))
+    roles(listing, |role| Ok(catalog.password(role.id)?.map(|verifier| verifier.to_string()).into()), |_| Vec::new())
 }
 
 /// `pg_roles`.
-pub(super) fn roles(listing: &Listing, password: impl Fn(&Role) -> Result<Value>) -> Result<Vec<Known>> {
+pub(super) fn roles_with_defaults(listing: &Listing) -> Result<Vec<Known>> {
+    roles(listing, |_| Ok(HIDDEN_PASSWORD.into()), |oid| row! { rolconfig: defaults::of_role(listing, oid) })
+}
+
+fn roles(listing: &Listing, password: impl Fn(&Role) -> Result<Value>, more: impl Fn(i64) -> Known) -> Result<Vec<Known>> {
     let row = |(oid, name): (i64, &str), password: Value, has: &dyn Fn(&str) -> bool| {
         row! {
-            rolpassword: password,
+            more(oid); rolpassword: password,
             rolname: name, rolsuper: has("superuser"), rolinherit: has("inherit"), rolcreaterole: has("createrole"),
             rolcreatedb: has("createdb"), rolcanlogin: has("login"), rolreplication: has("replication"),
             rolconnlimit: -1, rolbypassrls: has("bypassrls"), oid: oid,
@@ -157,7 +161,7 @@ pub(super) fn users(listing: &Listing) -> Vec<Known> {
         row! {
             usename: &*role.name, usesysid: role_oid(role.id), usecreatedb: role.has("createdb"),
             usesuper: role.has("superuser"), userepl: role.has("replication"), usebypassrls: role.has("bypassrls"),
-            passwd: HIDDEN_PASSWORD,
+            passwd: HIDDEN_PASSWORD, useconfig: defaults::of_role(listing, role_oid(role.id)),
         }
     };
     listing.roles.iter().filter(|role| role.has("login")).map(row).collect()

@@ -59,8 +59,8 @@ fn setting(setting: &Shown) -> Known {
     row! {
         name: setting.name, setting: &*setting.value, short_desc: setting.about,
         context: if setting.can_change { "user" } else { "internal" }, vartype: setting.datatype,
-        source: if setting.value == setting.initial { "default" } else { "session" },
-        boot_val: &*setting.initial, reset_val: &*setting.initial, pending_restart: false,
+        source: setting.source,
+        boot_val: &*setting.built_in, reset_val: &*setting.initial, pending_restart: false,
     }
 }
 

@@ -14,7 +14,7 @@ use super::{
     BLOCK, Class, FIRST, INFORMATION, Natives, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, TextBinder, keys, oid,
     system_table, types,
 };
-use crate::catalog::{Caller, Catalog, Enumeration, Object, Properties, Role, View, referrers};
+use crate::catalog::{Caller, Catalog, Defaults, Enumeration, Object, Properties, Role, View, referrers};
 use crate::names::{self, EXTENSIONS, PUBLIC, QualifiedName, quote};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Routine, Table};
@@ -36,6 +36,7 @@ pub struct Listing {
     path: Vec<String>,
     pub(crate) temporary: Option<String>,
     pub(super) roles: Vec<Role>,
+    pub(super) session_defaults: BTreeMap<u32, Defaults>,
     pub(super) natives: Natives,
     /// `None` outside of a statement.
     pub(super) binder: Option<Arc<dyn TextBinder>>,
@@ -183,6 +184,7 @@ impl Listing {
             path: Catalog::of_session(catalog.txn(), catalog.variables()).searched(),
             temporary: catalog.temporary(),
             roles: catalog.roles()?,
+            session_defaults: catalog.all_session_defaults()?,
             settings: variables.map_or_else(Vec::new, |variables| variables.listed(catalog.modes())),
             server_settings: variables.map(Variables::of_server).unwrap_or_default(),
             locks: catalog.locks().unwrap_or_default(),
@@ -211,6 +213,7 @@ impl Listing {
             path: self.path.clone(),
             temporary: self.temporary.clone(),
             roles: self.roles.clone(),
+            session_defaults: self.session_defaults.clone(),
             natives: self.natives.clone(),
             binder: self.binder.clone(),
             settings: self.settings.clone(),

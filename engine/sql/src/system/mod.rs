@@ -23,6 +23,7 @@ pub(crate) mod activity;
 mod caches;
 pub(crate) mod comments;
 pub(crate) mod constraints;
+mod defaults;
 pub(crate) mod definitions;
 mod dependencies;
 mod extensions;
@@ -61,7 +62,7 @@ pub(crate) use types::{type_in_catalog, type_in_sql};
 type Result<T> = std::result::Result<T, Failure>;
 
 /// The name of the only database.
-const DATABASE: &str = "orrery";
+pub(crate) const DATABASE: &str = "orrery";
 /// The OID of the built-in superuser.
 const OWNER: i64 = 10;
 
@@ -153,6 +154,7 @@ impl SystemTable {
             "pg_available_extensions" => extensions::available(listing),
             "pg_class" => relations::classes(reader)?,
             "pg_constraint" => constraints::rows(reader)?,
+            "pg_db_role_setting" => defaults::rows(listing),
             "pg_depend" => dependencies::rows(reader)?,
             "pg_description" => comments::rows(listing),
             "pg_enum" => definitions::labels(listing),
@@ -168,7 +170,7 @@ impl SystemTable {
             "pg_policy" => policies::rows(listing),
             "pg_proc" => routines::rows(listing),
             "pg_rewrite" => relations::rules(listing),
-            "pg_roles" => access::roles(listing, |_| Ok(access::HIDDEN_PASSWORD.into()))?,
+            "pg_roles" => access::roles_with_defaults(listing)?,
             "pg_sequence" => definitions::sequences(listing),
             "pg_sequences" => definitions::named_sequences(reader)?,
             "pg_stat_activity" | "pg_stat_statements" | "orrery_node" | "orrery_members" => {

@@ -71,6 +71,12 @@ pub(crate) enum Managed {
         payload: String,
     },
     AlterSystem(Setting),
+    /// SET or RESET in ALTER ROLE or ALTER DATABASE. `None` means all.
+    SessionDefault {
+        role: Option<String>,
+        database: Option<String>,
+        setting: Setting,
+    },
     DiscardTemporary {
         of_others: bool,
     },

@@ -11,6 +11,13 @@ pub struct Setting {
     pub local: bool,
 }
 
+impl Setting {
+    /// A SET that is not local, or without a value a RESET.
+    pub(crate) fn of_session(name: &str, value: Option<&str>) -> Self {
+        Self { name: Some(name.into()), value: value.map(Into::into), local: false }
+    }
+}
+
 /// A setting that names the user of the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UserSetting {

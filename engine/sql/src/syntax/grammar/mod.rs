@@ -6,6 +6,7 @@
 mod alter;
 mod call;
 mod column;
+mod defaults;
 mod define;
 mod dml;
 pub(super) mod expression;

@@ -1,6 +1,6 @@
 //! Chooses the family of a statement by its first words. Also parses the statements that belong to none.
 
-use super::{alter, define, dml, index, manage, missing, names, policy, query, routine, signals, table, transaction};
+use super::{alter, defaults, define, dml, index, manage, missing, names, policy, query, routine, signals, table, transaction};
 use crate::error::Error;
 use crate::syntax::ast::{Body, LockTables, Node, Truncate};
 use crate::syntax::{Origin, Parser, Result, TokenKind, syntax};
@@ -11,7 +11,8 @@ type Family = fn(&mut Parser<'_>) -> Result<Option<Node>>;
 
 /// In the order in which they are asked. `ALTER TABLE t OWNER TO r` is for `manage`, for example, and other changes of
 /// a table are left to `alter`.
-const FAMILIES: [Family; 10] = [
+const FAMILIES: [Family; 11] = [
+    defaults::statement,
     manage::statement,
     transaction::statement,
     routine::statement,
