@@ -77,7 +77,8 @@ pub(super) fn read_altered(data: &Path) -> Result<Vec<Assignment>, Error> {
     let path = data.join(ALTERED);
     let altered = if path.exists() { read(&path)? } else { Vec::new() };
     match altered.iter().find(|assignment| assignment.is_fixed()) {
-        Some(assignment) => Err(Error::wrong(&assignment.origin,
+        Some(assignment) => Err(Error::wrong(
+            &assignment.origin,
             format!("{} cannot be set in this file", assignment.name()),
             "use a flag, a variable or the file of --config",
         )),

@@ -23,7 +23,9 @@ pub(super) fn checked_value(name: &str, value: &OsStr, origin: &Origin) -> Resul
     let value = value.to_str().ok_or_else(|| Error::wrong(origin, format!("{name} is no text"), "it must be UTF-8"))?;
     match SessionDefault::check(name, value, engine_postgres::gateway_options().most) {
         Ok(()) => Ok(value.into()),
-        Err(error) => Err(Error::wrong(origin, &*error.message, error.hint.as_deref().unwrap_or("give a value that SET takes"))),
+        Err(error) => {
+            Err(Error::wrong(origin, &*error.message, error.hint.as_deref().unwrap_or("give a value that SET takes")))
+        }
     }
 }
 

@@ -132,7 +132,8 @@ impl SharedSettings {
                 waiting.push(format!("{name} stays {value} until a restart makes it {wanted}"));
             }
         }
-        *self.session_defaults.write().unwrap_or_else(PoisonError::into_inner) = sessions::defaults(&next, Some(&layers));
+        *self.session_defaults.write().unwrap_or_else(PoisonError::into_inner) =
+            sessions::defaults(&next, Some(&layers));
         loaded.layers = layers;
         for Follower(follow) in &loaded.followers {
             follow(&next);
@@ -169,7 +170,11 @@ impl ServerSettings for SharedSettings {
         let mut layers = loaded.layers.clone();
         layers.altered.retain(|assignment| name.is_some_and(|name| name != assignment.name()));
         if let Some(name) = name {
-            let change = if sessions::is_setting(name) { Change::Reload } else { Definition::find(name, &Origin::Statement).map_err(as_sql(SqlState::UNDEFINED_OBJECT))?.change };
+            let change = if sessions::is_setting(name) {
+                Change::Reload
+            } else {
+                Definition::find(name, &Origin::Statement).map_err(as_sql(SqlState::UNDEFINED_OBJECT))?.change
+            };
             if let Some(value) = value {
                 check_alterable(name, change, &layers)?;
                 let assignment = Assignment::named(name, value.as_ref(), Origin::Statement);

@@ -87,7 +87,9 @@ impl Definition {
         DEFINITIONS.iter().find(|definition| definition.name == name).ok_or_else(|| {
             let names = DEFINITIONS.iter().map(|definition| definition.name).chain(SessionDefault::names());
             let hint = match (nearest(&name.to_ascii_lowercase().replace('-', "_"), names), origin) {
-                (Some(similar), Origin::Variable(_)) => format!("did you mean {PREFIX}{}?", similar.to_ascii_uppercase()),
+                (Some(similar), Origin::Variable(_)) => {
+                    format!("did you mean {PREFIX}{}?", similar.to_ascii_uppercase())
+                }
                 (Some(similar), _) => format!("did you mean {similar:?}?"),
                 (None, _) => "`orrery serve --help` lists the settings".into(),
             };
@@ -140,7 +142,9 @@ impl Assignment {
     }
 
     pub fn apply(&self, settings: &mut Settings) {
-        if let Content::Server { definition, value } = &self.content { (definition.set)(settings, value).expect("the value was checked"); }
+        if let Content::Server { definition, value } = &self.content {
+            (definition.set)(settings, value).expect("the value was checked");
+        }
     }
 }
 

@@ -70,7 +70,8 @@ impl Catalog<'_> {
                 match self.checked_default(user, &name, &value, variables) {
                     Ok(default) => defaults.push((source, default)),
                     Err(Failure::Sql(error)) => {
-                        variables.tell(Severity::Warning, format!("the default of {name} is skipped: {}", error.message));
+                        variables
+                            .tell(Severity::Warning, format!("the default of {name} is skipped: {}", error.message));
                     }
                     Err(failure) => return Err(failure),
                 }

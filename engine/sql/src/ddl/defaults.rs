@@ -11,7 +11,12 @@ use crate::syntax::ast::Setting;
 use crate::system::DATABASE;
 
 impl Change<'_> {
-    pub(super) fn set_session_default(&mut self, role: Option<&str>, database: Option<&str>, setting: &Setting) -> Result<()> {
+    pub(super) fn set_session_default(
+        &mut self,
+        role: Option<&str>,
+        database: Option<&str>,
+        setting: &Setting,
+    ) -> Result<()> {
         let role = self.role_for_defaults(role)?;
         let mut defaults = self.catalog().session_defaults(role)?;
         let list = match database {
@@ -19,7 +24,9 @@ impl Change<'_> {
             Some(DATABASE) => &mut defaults.in_database,
             Some(other) => {
                 let error = Error::new(SqlState::INVALID_CATALOG_NAME, format!("there is no database {other:?}"));
-                return Err(error.with_hint(format!("the only one is {DATABASE}, whatever name a client connects to")).into());
+                return Err(error
+                    .with_hint(format!("the only one is {DATABASE}, whatever name a client connects to"))
+                    .into());
             }
         };
         if let Some(name) = &setting.name {

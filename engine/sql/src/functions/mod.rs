@@ -426,7 +426,10 @@ impl Function {
     pub(crate) fn may_wait(&self) -> bool {
         matches!(
             self,
-            Self::Scalar(Scalar { code: Code::Session(_), .. } | Scalar { effect: Some(Effect::ChangesSequence | Effect::TakesTransactionId), .. })
+            Self::Scalar(
+                Scalar { code: Code::Session(_), .. }
+                    | Scalar { effect: Some(Effect::ChangesSequence | Effect::TakesTransactionId), .. }
+            )
         )
     }
 

@@ -464,8 +464,8 @@ impl Variables {
             Some(Shown {
                 name,
                 initial: initial.show(name, modes).ok()?.1,
- built_in: built_in.show(name, modes).ok()?.1,
- source: self.source(name),
+                built_in: built_in.show(name, modes).ok()?.1,
+                source: self.source(name),
                 value,
                 about: "",
                 datatype: "string",

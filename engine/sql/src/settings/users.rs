@@ -36,11 +36,7 @@ impl Variables {
         }
     }
 
-    pub(super) fn set_user(
-        &mut self,
-        which: UserSetting,
-        pending: &Pending,
-    ) -> Result<(), Error> {
+    pub(super) fn set_user(&mut self, which: UserSetting, pending: &Pending) -> Result<(), Error> {
         let user = pending.setting.value.clone().map(|name| User { name, identity: pending.identity });
         if which == UserSetting::Authorization {
             self.note_set("session_authorization", user.is_some());

@@ -139,7 +139,11 @@ pub(super) fn roles_with_defaults(listing: &Listing) -> Result<Vec<Known>> {
     roles(listing, |_| Ok(HIDDEN_PASSWORD.into()), |oid| row! { rolconfig: defaults::of_role(listing, oid) })
 }
 
-fn roles(listing: &Listing, password: impl Fn(&Role) -> Result<Value>, more: impl Fn(i64) -> Known) -> Result<Vec<Known>> {
+fn roles(
+    listing: &Listing,
+    password: impl Fn(&Role) -> Result<Value>,
+    more: impl Fn(i64) -> Known,
+) -> Result<Vec<Known>> {
     let row = |(oid, name): (i64, &str), password: Value, has: &dyn Fn(&str) -> bool| {
         row! {
             more(oid); rolpassword: password,

@@ -11,7 +11,9 @@ pub(super) fn rows(listing: &Listing) -> Vec<Known> {
     for role in listing.roles.iter().map(|role| role.id).chain([EVERYBODY]) {
         let Some(defaults) = listing.session_defaults.get(&role) else { continue };
         for (database, list) in [(0_i64, &defaults.anywhere), (1, &defaults.in_database)] {
-            rows.extend(config(list).map(|config| row! { setdatabase: database, setrole: role_oid(role), setconfig: config }));
+            rows.extend(
+                config(list).map(|config| row! { setdatabase: database, setrole: role_oid(role), setconfig: config }),
+            );
         }
     }
     rows

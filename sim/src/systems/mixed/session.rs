@@ -7,7 +7,7 @@ use engine::sql::SqlState;
 use engine_postgres::driver::TextResult;
 
 use super::history::{List, Snapshot};
-use super::ingredients::{Kind, OfSession, OfTransaction, Step};
+use super::ingredients::{Ids, Kind, OfSession, OfTransaction, Step};
 use super::work::{Ending, Level, Operation};
 use super::{Client, Failure, Mix, Request};
 
@@ -36,6 +36,7 @@ struct Transaction {
     snapshot: Snapshot,
     /// The effects at BEGIN, and at each savepoint.
     savepoints: Vec<Effects>,
+    ids: Ids,
 }
 
 /// All that a rollback undoes.
@@ -81,6 +82,11 @@ impl<'m, 'd> Session<'m, 'd> {
         self.transaction.as_ref().map(|transaction| transaction.level)
     }
 
+    /// `None` outside of a transaction.
+    pub fn ids(&mut self) -> Option<&mut Ids> {
+        self.transaction.as_mut().map(|transaction| &mut transaction.ids)
+    }
+
     pub fn notifications(&self) -> Vec<String> {
         self.client.as_ref().map(|client| client.notifications().to_vec()).unwrap_or_default()
     }
@@ -109,7 +115,8 @@ impl<'m, 'd> Session<'m, 'd> {
         self.take(&Step::CHECK_SESSION).await?;
         if let Some(level) = operation.level {
             let snapshot = self.view().snapshot;
-            self.transaction = Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()] });
+            self.transaction =
+                Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()], ids: Ids::default() });
             self.exchange(Request::Query(&format!("BEGIN ISOLATION LEVEL {}", level.sql()))).await?;
         }
         // What a step has done is at stake until its transaction ends.

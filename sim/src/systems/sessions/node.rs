@@ -14,8 +14,8 @@ use engine::disk::MemDisk;
 use engine::node::protocol::Request;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use engine::raft::{self, Role};
-use engine::sql::Output;
 use engine::sql::monitor::NodeFacts;
+use engine::sql::{Output, ServerSettings};
 use engine::storage::Memory;
 use engine::workers::Workers;
 use engine_postgres::{Call, Response};
@@ -74,6 +74,10 @@ impl SingleNode {
             host.run_turns(None);
         }
         host
+    }
+
+    pub fn offer_settings(&mut self, settings: Arc<dyn ServerSettings>) {
+        self.node.offer_settings(settings);
     }
 
     pub fn position(&self) -> u64 {

@@ -7,8 +7,7 @@ use crate::syntax::{Parser, Result, syntax};
 
 const ATTRIBUTES: [&str; 7] = ["superuser", "createdb", "createrole", "inherit", "login", "replication", "bypassrls"];
 
-const MISSING: [&str; 5] =
-    ["ADD USER", "CONNECTION LIMIT", "DROP USER", "IN GROUP", "VALID UNTIL"];
+const MISSING: [&str; 5] = ["ADD USER", "CONNECTION LIMIT", "DROP USER", "IN GROUP", "VALID UNTIL"];
 
 /// What follows the name in CREATE ROLE or ALTER ROLE. Only a new role has initial `attributes`.
 pub(super) fn role(

@@ -1,6 +1,8 @@
 //! Chooses the family of a statement by its first words. Also parses the statements that belong to none.
 
-use super::{alter, defaults, define, dml, index, manage, missing, names, policy, query, routine, signals, table, transaction};
+use super::{
+    alter, defaults, define, dml, index, manage, missing, names, policy, query, routine, signals, table, transaction,
+};
 use crate::error::Error;
 use crate::syntax::ast::{Body, LockTables, Node, Truncate};
 use crate::syntax::{Origin, Parser, Result, TokenKind, syntax};

@@ -4,6 +4,7 @@ mod backups;
 mod caches;
 mod cursors;
 mod generated;
+mod ids;
 mod large;
 mod locks;
 mod mistakes;
@@ -24,6 +25,7 @@ use super::session::Session;
 use super::work::Choices;
 use super::{Failure, Mix};
 
+pub(super) use ids::Ids;
 pub(super) use schema::VIOLATIONS;
 
 /// What one feature does in a step, and how the answers are judged.
@@ -74,6 +76,7 @@ pub enum Place {
 pub struct Shared {
     generated: generated::Models,
     pub heard: notifications::Heard,
+    ids: ids::Seen,
     last_ownership: locks::LastOwnership,
     past: past::Commits,
     sequences: sequences::Taken,
@@ -169,6 +172,7 @@ ingredients! {
     Caches: caches,
     Cursors: cursors,
     Generated: generated,
+    Ids: ids,
     Large: large,
     Locks: locks,
     Mistakes: mistakes,

@@ -4,6 +4,7 @@
 mod algebra;
 mod constraints;
 mod copy;
+mod defaults;
 pub(super) mod direct;
 mod in_memory;
 mod limits;
@@ -61,6 +62,7 @@ pub enum Topic {
     Operators,
     Past,
     Caches,
+    Defaults,
 }
 
 impl Topic {
@@ -71,6 +73,7 @@ impl Topic {
         (Self::Constraints, 8),
         (Self::Copy, 5),
         (Self::Cursors, 2),
+        (Self::Defaults, 3),
         (Self::Limits, 4),
         (Self::Locks, 3),
         (Self::Logins, 5),
@@ -101,6 +104,7 @@ impl Topic {
             Self::Constraints => "constraints",
             Self::Copy => "copy",
             Self::Cursors => "cursors",
+            Self::Defaults => "defaults",
             Self::Limits => "limits",
             Self::Locks => "locks",
             Self::Logins => "logins",
@@ -133,6 +137,7 @@ impl Topic {
             Self::Constraints => constraints::hold,
             Self::Copy => copy::hold,
             Self::Cursors => |scene, steps| session::hold(scene, steps, Some(Feature::Cursors)),
+            Self::Defaults => defaults::hold,
             Self::Limits => limits::hold,
             Self::Locks => locks::hold,
             Self::Logins => logins::hold,
