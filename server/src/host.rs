@@ -231,6 +231,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         self.observer.wait_for_disk().await;
         if let Some(cluster) = &mut self.cluster {
             cluster.send(self.node.take_signals(), &self.ready.messages)?;
+            self.orders.end_turn(&self.node, cluster);
         }
         for reply in self.ready.replies.drain(..) {
             if let Entry::Occupied(waiter) = self.waiting.entry(reply.client)

@@ -73,6 +73,7 @@ fn without_a_quorum_a_statement_fails_and_the_status_says_why() {
     let first = Node::start(&place.path().join("first"), None);
     first.sql("CREATE TABLE t (i INT PRIMARY KEY)");
     let mut second = Node::start(&place.path().join("second"), Some(&first));
+    second.sql("TABLE t");
     second.served.kill();
     eventually(|| first.status().leader.is_none());
     let status = first.status();

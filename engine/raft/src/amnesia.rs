@@ -124,7 +124,7 @@ impl Raft {
         let Some(nonce) = self.recovering() else { return };
         let State::Follower { leader: Some(leader) } = self.state else { return };
         let entry = self.log.reinstatement(self.id, nonce);
-        if entry.is_some_and(|index| index <= self.commit_index()) {
+        if entry.is_some_and(|index| index <= self.commit_index() && !self.defers_vote(index)) {
             probe!("a node got its vote back");
             let vote = self.vote().unwrap_or(leader);
             self.set_hard_state(HardState { vote: Some(vote), recovering: None, ..self.hard_state });

@@ -101,6 +101,8 @@ pub struct Raft {
     pub(super) log: MemoryLog,
     /// The highest index known to be committed. Not everything up to it need be durable on this node yet.
     commit: Index,
+    /// See [`Raft::tell_applied`].
+    pub(super) applied: Option<Index>,
     pub(super) state: State,
     /// Ticks since the node heard from its leader, or took its role.
     pub(super) elapsed: u32,
@@ -147,6 +149,7 @@ impl Raft {
             hard_state,
             persisted_hard_state: hard_state,
             commit: log.base_index(),
+            applied: None,
             log,
             state: State::Follower { leader: None },
             elapsed: 0,

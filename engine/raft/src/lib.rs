@@ -40,6 +40,7 @@ mod membership;
 mod memory;
 mod message;
 mod progress;
+mod promotion;
 mod read;
 mod record;
 mod recovery;

@@ -94,7 +94,7 @@ impl Raft {
         }
     }
 
-    /// Whether the joint configuration can commit without a delay. There is no way back from it.
+    /// Whether the joint configuration can commit without a delay. Only a sole voter has a way back from it (`promotion`).
     fn are_new_voters_ready(&self) -> bool {
         let State::Leader(leader) = &self.state else { return false };
         let is_ready = |id| id == self.id || self.has_caught_up(&leader.peers[&id]);
@@ -111,6 +111,10 @@ impl Raft {
         if should_check!("a configuration follows a committed one by joint consensus") {
             self.check_reconfiguration(&members);
         }
+        self.append_members(members);
+    }
+
+    pub(super) fn append_members(&mut self, members: Members) {
         let index = self.append(Payload::Members(Arc::new(members)));
         self.adopt_members();
         let State::Leader(leader) = &mut self.state else { unreachable!("only a leader changes the members") };

@@ -118,7 +118,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// As the leader, plans the members that the roster asks for: retired nodes leave, and the nodes in `reachable` join. A new
     /// node that is out of reach leaves the plan until it returns, because it would hold up all other changes.
+    ///
+    /// To be called on each node after each tick. A new node then takes its vote only when it has applied the log.
     pub fn follow_roster(&mut self, roster: &Roster, reachable: impl Iterator<Item = NodeId>) {
+        self.raft.tell_applied(self.machine.applied());
+        self.raft.withdraw_unanswered_promotion();
         if self.raft.role() != Role::Leader {
             return;
         }

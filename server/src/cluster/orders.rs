@@ -91,6 +91,15 @@ impl Orders {
         Ok(())
     }
 
+    /// Tells a new node of its vote in the turn in which its cluster begins to depend on it.
+    pub fn end_turn<D: Disk>(&mut self, node: &HostNode<D>, cluster: &Cluster<D>) {
+        for (_, reply) in
+            self.0.extract_if(.., |(progress, _)| progress.order == Order::AwaitVote && has_joined(node, cluster))
+        {
+            drop(reply.send(Answer::Done));
+        }
+    }
+
     fn advance<D: Disk>(
         &mut self,
         mut progress: Progress,
@@ -103,7 +112,7 @@ impl Orders {
             (Order::Status, cluster) => Some(Answer::Status(Box::new(Status::of(node, cluster.as_deref())))),
             (Order::Resign | Order::AwaitVote, None) => Some(Answer::Done),
             (_, None) => refused("the node is in no cluster: start it with --peer-listen"),
-            (Order::AwaitVote, Some(cluster)) => (cluster.was_voter || has_vote(node)).then_some(Answer::Done),
+            (Order::AwaitVote, Some(cluster)) => has_joined(node, cluster).then_some(Answer::Done),
             (Order::Enroll { token }, Some(cluster)) => progress.enroll(token, node, cluster)?,
             (Order::Remove(id), Some(cluster)) => progress.remove(id, node, cluster)?,
             (Order::Transfer(to), Some(cluster)) => progress.transfer(to, node, cluster),
@@ -231,6 +240,12 @@ impl Progress {
         cluster.hand_over(None, raft);
         None
     }
+}
+
+fn has_joined<D: Disk>(node: &HostNode<D>, cluster: &Cluster<D>) -> bool {
+    // While the old voters must agree too, the new node cannot stand in for one of them. A second node never can.
+    let is_promoted = has_vote(node) && node.raft().members().outgoing.len() <= 1;
+    cluster.was_voter || is_promoted
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it ends an order, whose other steps return `None`")]

@@ -2,9 +2,9 @@
 
 use super::cluster::Cluster;
 use super::repair::filled;
-use super::snapshots::pass;
+use super::snapshots::{compact, pass};
 use crate::node::protocol::{Body, ReplyBody, Request};
-use crate::node::{Roster, RosterChange};
+use crate::node::{Input, Roster, RosterChange};
 use crate::raft::NodeId;
 use crate::sql::SqlState;
 
@@ -60,6 +60,42 @@ fn the_members_follow_the_roster() {
     // Node 1 has decided this at the same time.
     change(&mut cluster, 2, RosterChange::Retire { id: 2, after: 0 });
     assert!(!roster(&cluster, 2).is_retired(2));
+}
+
+/// Lets node 2 join a single node by a snapshot. Stops between two messages, as soon as `is_reached` holds.
+fn join_until(is_reached: impl Fn(&Cluster) -> bool) -> Cluster {
+    let mut cluster = filled(1);
+    change(&mut cluster, 1, RosterChange::Enroll { token: 10 });
+    compact(&mut cluster);
+    cluster.join(2);
+    for id in [2, 1].repeat(200) {
+        let roster = roster(&cluster, id);
+        cluster.node_mut(id).unwrap().follow_roster(&roster, [1, 2].into_iter());
+        cluster.input(id, Input::Tick);
+        for _ in 0..10 {
+            if is_reached(&cluster) {
+                return cluster;
+            }
+            cluster.deliver();
+        }
+    }
+    panic!("the join does not get so far");
+}
+
+#[test]
+fn a_new_node_takes_no_vote_before_it_has_its_data() {
+    let cluster = join_until(|cluster| !cluster.node(2).unwrap().is_recovering());
+    assert!(!cluster.node(2).unwrap().raft().lacks_state());
+}
+
+#[test]
+fn a_sole_voter_withdraws_a_promotion_that_gets_no_answer() {
+    let mut cluster = join_until(|cluster| cluster.node(1).unwrap().raft().members().has_voter(2));
+    cluster.isolate(2);
+    assert_eq!(follow(&mut cluster, &[]), [1]);
+    assert!(cluster.node(1).unwrap().raft().are_members_final());
+    cluster.heal();
+    assert_eq!(follow(&mut cluster, &[2]), [1, 2]);
 }
 
 #[test]
