@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Enrolment, Membership};
 use crate::runtime::real;
-use crate::{Settings, keys};
+use crate::{Settings, checksum, keys};
 
 /// The version of the directory's format. In format 1, the log was never compacted. Up to format 2, it had no salt. Up to
 /// format 3, a node was in no cluster.
@@ -319,6 +319,7 @@ impl<D: Disk> Place<D> {
         if !(1..=COMPRESSED_FORMAT).contains(&format) {
             return Err(Error::Format { path: self.path.clone(), found: format });
         }
+        checksum::verify(&content).map_err(damaged)?;
         serde_json::from_slice(&content).map_err(damaged)
     }
 
@@ -356,8 +357,8 @@ impl<D: Disk> Place<D> {
     }
 
     pub fn write(&self, description: &Description) -> Result<(), Error> {
-        let mut content = serde_json::to_vec_pretty(description).expect("its maps have numbers as keys");
-        content.push(b'\n');
+        let object = serde_json::to_string_pretty(description).expect("its maps have numbers as keys");
+        let content = checksum::add(&object).into_bytes();
         let write = || {
             let new = unfinished(DESCRIPTION);
             let file = self.disk.open(&new)?;

@@ -11,6 +11,7 @@
 //! - `gate` sets the terms for each new client. `tls` encrypts connections, with the files of [`certificates`].
 
 pub mod certificates;
+mod checksum;
 mod cluster;
 pub mod directory;
 mod failure;
