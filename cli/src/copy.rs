@@ -49,8 +49,15 @@ pub fn store(
     Ok(Copied { from: from.into(), source, target, new, _old: old })
 }
 
+/// What a directory holds, apart from what belongs to its file system.
+pub fn entries(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let mut paths = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
+    paths.retain(|path| !path.ends_with(directory::LOST_AND_FOUND));
+    Ok(paths)
+}
+
 pub fn require_empty(to: &Path) -> anyhow::Result<()> {
-    if to.exists() && fs::read_dir(to).with_context(|| format!("cannot use {}", to.display()))?.next().is_some() {
+    if to.exists() && !entries(to).with_context(|| format!("cannot use {}", to.display()))?.is_empty() {
         bail!("{} is not empty", to.display());
     }
     Ok(())

@@ -105,8 +105,7 @@ fn clear(directory: &Path, existed: bool) -> std::io::Result<()> {
     if !existed {
         return if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) };
     }
-    for entry in fs::read_dir(directory)? {
-        let path = entry?.path();
+    for path in copy::entries(directory)? {
         if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
     }
     Ok(())

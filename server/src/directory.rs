@@ -38,6 +38,8 @@ const COMPRESSED_FORMAT: u64 = 5;
 const DESCRIPTION: &str = "node.json";
 const LOCK: &str = "lock";
 const LOG: &str = "raft";
+/// The root of a new file system has this directory, and still counts as empty.
+pub const LOST_AND_FOUND: &str = "lost+found";
 /// The directory of the store of a node.
 pub const STORE: &str = "store";
 /// The directory of the data in a database that a program embeds.
@@ -170,7 +172,7 @@ pub fn content(path: &Path) -> Result<Content, Error> {
     if names.iter().any(|name| name == DESCRIPTION) {
         return Ok(Content::Node);
     }
-    let unfinished = [LOCK, LOG, &unfinished(DESCRIPTION)];
+    let unfinished = [LOST_AND_FOUND, LOCK, LOG, &unfinished(DESCRIPTION)];
     if names.iter().all(|name| unfinished.contains(&name.as_str()) || disk::is_file_of_keyring(name)) {
         return Ok(Content::Nothing);
     }

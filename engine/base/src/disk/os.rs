@@ -319,7 +319,9 @@ const PRIVATE: u32 = 0o700;
 
 /// Closes an empty directory to all but its owner. One that is in use keeps the permissions that its operator has chosen.
 fn make_private(directory: &Path) -> io::Result<()> {
-    let close = || match fs::read_dir(directory)?.next() {
+    let is_content =
+        |entry: &io::Result<fs::DirEntry>| !entry.as_ref().is_ok_and(|entry| entry.file_name() == "lost+found");
+    let close = || match fs::read_dir(directory)?.find(is_content) {
         None => fs::set_permissions(directory, Permissions::from_mode(PRIVATE)),
         Some(_) => Ok(()),
     };
