@@ -14,7 +14,7 @@ use engine::raft::NodeId;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::cluster::{Addresses, Cluster, Network, Order, Reception};
+use crate::cluster::{self, Addresses, Cluster, Network, Order, Reception};
 use crate::directory::Place;
 use crate::failure::Error;
 use crate::gate::Gate;
@@ -81,12 +81,12 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
         let (gate, password) = (Gate::new(settings.clone())?, FirstPassword::read(&fixed)?);
         let network = Network::new(Arc::clone(&runtime), gate.tls());
         let place = Place { disk: disk.clone(), path: fixed.data.clone() };
-        let description = match (place.is_in_use()?, &fixed.join[..]) {
-            (false, []) => place.create()?,
-            (false, join) => {
+        let description = match (place.is_in_use()?, &addresses) {
+            (false, Some(own)) if !fixed.join.is_empty() => {
                 place.require_no_log()?;
-                place.enroll(network.enroll(join).await?)?
+                place.enroll(cluster::enroll(&network, &fixed, &own.peer).await?)?
             }
+            (false, _) => place.create()?,
             (true, _) => place.raise_format()?,
         };
         let description = place.allow(fixed.compression.unwrap_or_default(), description)?;

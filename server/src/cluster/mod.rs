@@ -3,8 +3,8 @@
 //! Each pair of nodes has one connection, which either of them dials. A connection that is silent for three seconds is dropped and
 //! dialled again. Messages for a node without a connection get lost, which Raft allows.
 //!
-//! A new node asks any member for an id (`orders`), stores it, and connects to all members. The leader then makes it a learner,
-//! and a voter once it has caught up. The ids and the removals are in the [roster](engine::node::Roster), and the addresses
+//! A new node asks any member for an id (`joining`), stores it, and connects to all members. The leader then makes it a learner,
+//! and a voter once it has applied the log. The ids and the removals are in the [roster](engine::node::Roster), and the addresses
 //! in `node.json` (`membership`).
 //!
 //! | module | what it does |
@@ -19,6 +19,7 @@ mod backup;
 mod connection;
 mod frame;
 mod handover;
+mod joining;
 mod membership;
 mod network;
 mod operator;
@@ -38,6 +39,7 @@ pub use backup::{BackupRequest, backup_of_stopped};
 use connection::ConnectionId;
 use frame::{Frame, Hello, Refusal, Signal};
 use handover::Handover;
+pub use joining::enroll;
 pub use membership::{ClusterId, Contact, Enrolment, Membership};
 pub use network::{Addresses, Network, Reception};
 pub use operator::{ControlSocket, Operator, OperatorError, Remote};

@@ -9,7 +9,6 @@ use engine::disk::Disk;
 use tokio::sync::Semaphore;
 
 use super::frame::{self, Greeting, Hello};
-use super::membership::Enrolment;
 use super::orders::{Answer, Order};
 use super::{Cluster, Event};
 use crate::failure::Error;
@@ -26,10 +25,6 @@ const MAX_HANDSHAKES: usize = 256;
 
 /// The time that an operator waits for an answer. A node gives up earlier.
 const ANSWER: Duration = Duration::from_secs(40);
-
-/// For so long a new node tries to get an id, and it waits so long between two rounds.
-const JOIN: Duration = Duration::from_secs(30);
-const JOIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// The addresses that a node announces.
 pub struct Addresses {
@@ -94,30 +89,9 @@ impl Network {
         self.in_time(ANSWER, ask).await
     }
 
-    /// Asks the nodes at these addresses for an id, until one of them gives it.
-    pub async fn enroll(&self, addresses: &[String]) -> Result<Enrolment, Error> {
-        let order = Order::Enroll { token: self.runtime.random()? };
-        let deadline = self.runtime.now() + JOIN;
-        let mut reasons = Vec::new();
-        loop {
-            let earlier = std::mem::take(&mut reasons);
-            for address in addresses {
-                let ask = async { self.order(&mut self.dial(address).await?, order).await };
-                // A node that is stuck must not use up the time of the others.
-                match self.in_time(JOIN / 4, ask).await {
-                    Ok(Answer::Enrolled(enrolment)) => return Ok(enrolment),
-                    Ok(other) => reasons.push(format!("{address}: {}", other.into_reason())),
-                    Err(error) => reasons.push(format!("{address}: {error}")),
-                }
-            }
-            if self.runtime.now() >= deadline {
-                return Err(Error::Join(reasons.join("; ")));
-            }
-            if reasons != earlier {
-                tracing::warn!("cannot join the cluster yet: {}", reasons.join("; "));
-            }
-            self.runtime.sleep(JOIN_PAUSE).await;
-        }
+    /// Dials a node, and gives it an order.
+    pub async fn ask(&self, address: &str, order: Order) -> io::Result<Answer> {
+        self.order(&mut self.dial(address).await?, order).await
     }
 
     async fn in_time<T>(&self, limit: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {

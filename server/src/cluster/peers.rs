@@ -124,7 +124,11 @@ impl<D: Disk> Cluster<D> {
         self.peers.dialling.remove(address);
         match result {
             Ok((hello, socket)) => return self.meet(&hello, socket, Some(address)),
-            Err(error) => self.peers.warn(&format!("cannot reach the node at {address}: {error}")),
+            Err(error) => {
+                let known = self.membership.contacts.iter().find(|(_, contact)| contact.peer == address);
+                let node = known.map_or("the node".into(), |(id, _)| format!("node {id}"));
+                self.peers.warn(&format!("cannot reach {node} at {address}: {error}"));
+            }
         }
         Ok(())
     }

@@ -112,6 +112,8 @@ settings! {
     peer_advertise: Option<String> = None, Optional(HostAndPort), Fixed;
     /// Peer addresses of the cluster that a new node joins. A member dials them only while it has no connection.
     join: Vec<String> = Vec::new(), List(HostAndPort), Fixed;
+    /// The id of a lost member that a new node replaces. A member at the address of the new node is replaced without it.
+    replace: Option<usize> = None, Optional(Count(1, 255)), Fixed;
     /// How many bytes can wait for a peer that reads slowly. Further messages are dropped, and sent again later.
     peer_queue_size: usize = 8 << 20, Size(64 << 10, 1 << 32), Restart;
     /// A larger commit goes through the log in parts of this size. The links between the nodes should carry one in 100 ms.
@@ -203,6 +205,7 @@ impl Settings {
         let ignores = |engine| self.engine == Some(engine) && self.first_ignored_by(engine).is_some();
         let rules = [
             (self.data.as_os_str().is_empty(), "no directory is given: use --data, ORRERY_DATA, or data in the file"),
+            (self.replace.is_some() && self.join.is_empty(), "replace needs the setting join"),
             (self.require_tls && self.certificates.is_none(), "require_tls needs the setting certificates"),
             (
                 self.sync == SyncMode::Off && self.peer_listen.is_some(),
