@@ -7,6 +7,7 @@ mod certs;
 mod convert;
 mod copy;
 mod demo;
+mod init;
 mod inspect;
 mod key;
 mod logging;
@@ -45,6 +46,8 @@ struct Cli {
 enum Command {
     /// Serve a database to PostgreSQL clients, until Ctrl-C
     Serve(serve::Arguments),
+    /// Found a cluster, with a directory as its first node
+    Init(init::Arguments),
     /// Run a cluster of three nodes on this machine, until Ctrl-C
     Demo(demo::Arguments),
     /// Run SQL on the files of a database, or on a server
@@ -87,6 +90,7 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
         }
         match command {
             Command::Serve(arguments) => serve::run(&arguments, verbose, plugins),
+            Command::Init(arguments) => init::run(&arguments),
             Command::Demo(arguments) => demo::run(&arguments),
             Command::Sql(arguments) => sql::run(&arguments, &Plugins::start(plugins)?),
             Command::Bench(arguments) => bench::run(&arguments, &Plugins::start(plugins)?),

@@ -46,7 +46,8 @@ pub const STORE: &str = "store";
 pub(crate) const EMBEDDED: &str = "data";
 
 /// What to do if the store may be whole, but the rest of a node is not.
-pub(crate) const RESCUE: &str = "; restore a backup, or save the data with `orrery rescue DIRECTORY NEW-DIRECTORY`";
+pub(crate) const RESCUE: &str = "; if a majority of its cluster runs without this node, choose a new directory and --join. \
+    Otherwise save the data with `orrery rescue DIRECTORY NEW-DIRECTORY`, or restore a backup";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -44,7 +44,7 @@ pub enum Error {
     #[error("the system gives no thread: {0}")]
     Thread(io::Error),
     /// A panic, whose message was printed.
-    #[error("the node has stopped because of a bug")]
+    #[error("the node has stopped because of a bug: start it again, and report the message above")]
     Panicked,
     #[error(transparent)]
     Embedded(sql::Failure),
@@ -60,22 +60,26 @@ pub enum Error {
     NeedsPeerListen(&'static str),
     #[error("other nodes cannot dial {0}: give this node's name or address with --peer-advertise HOST:PORT")]
     NeedsPeerAdvertise(SocketAddr),
-    #[error("cannot join the cluster: {0}. --join takes the address that a running node has as --peer-listen")]
+    #[error(
+        "cannot join the cluster: {0}. --join takes the address that a running node has as --peer-listen; \
+         if there is no cluster yet, `orrery init DIRECTORY` founds one"
+    )]
     Join(String),
     #[error(
-        "{} has a database of its own, and so cannot join a cluster: choose a new directory, or leave out --join and let \
-         the other nodes join this one",
+        "{} has a database of its own, and so cannot join a cluster: choose a new directory, or make it the first node of \
+         a new cluster with `orrery init DIRECTORY`",
         .0.display()
     )]
     JoinWithData(PathBuf),
     #[error(
-        "the node at {address} belongs to cluster {other}, and this one to cluster {own}: to join it, choose a new \
-         directory"
+        "the address {address} belongs to cluster {other}, and this directory to cluster {own}: check --data, and that its \
+         disk is mounted. To join that cluster, choose a new directory and --join. To keep a separate one, leave that address \
+         out of --join, and confirm it with `orrery init DIRECTORY`"
     )]
     OtherCluster { address: String, own: String, other: String },
     #[error(
-        "node {by} knows another process as node {id}, so {} is a copy or an old backup: to add a node, choose a new \
-         directory and --join",
+        "node {by} knows another process as node {id}, so {} is a copy or an old backup: use the directory on which node {id} \
+         ran last. If that is lost, choose a new directory, --join and --replace {id}. To add a node, leave out --replace",
         path.display()
     )]
     Copied { path: PathBuf, id: NodeId, by: NodeId },
@@ -90,10 +94,14 @@ fn hint(error: &node::Error) -> &'static str {
             "; make room, and start it again: no committed transaction is lost"
         }
         node::Error::Forgot(_) => {
-            "; with three voters or more, start it again, and it recovers from its peers. With fewer, restore a backup, or save \
-             the data with `orrery rescue DIRECTORY NEW-DIRECTORY`"
+            "; start it again: with three voters or more, it then recovers from its peers. Only if it ends like this again, \
+             save the data of the most recent node with `orrery rescue DIRECTORY NEW-DIRECTORY`"
         }
         error if error.is_loss_of_log() => directory::RESCUE,
+        node::Error::Storage(error) if error.is_loss() => {
+            "; start it again: a node with peers or with its whole log then builds a new store. Otherwise restore a backup"
+        }
+        node::Error::Storage(storage::Error::Disk(_)) => "; remove the cause, and start it again",
         _ => "",
     }
 }

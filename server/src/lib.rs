@@ -35,7 +35,7 @@ mod tls;
 mod unix;
 mod worker;
 
-pub use cluster::{Checks, Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped};
+pub use cluster::{Checks, Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped, found};
 pub use engine::node::ReplicaState;
 pub use failure::Error;
 pub use hub::STACK;
@@ -46,7 +46,7 @@ pub use settings::{Settings, SharedSettings};
 /// What the simulator needs to run a server on its own tasks, network and disks. It can change in any version.
 #[doc(hidden)]
 pub mod hosting {
-    pub use crate::cluster::Remote;
+    pub use crate::cluster::{Remote, found_on};
     pub use crate::host::{Ending, HostNode};
     pub use crate::job::Job;
     pub use crate::observer::Observer;

@@ -86,9 +86,13 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
                 place.require_no_log()?;
                 place.enroll(cluster::enroll(&network, &fixed, &own.peer).await?)?
             }
-            (false, _) => place.create()?,
+            (false, Some(_)) => cluster::found_unconfirmed(&place, &*runtime)?,
+            (false, None) => place.create()?,
             (true, _) => place.raise_format()?,
         };
+        if let Some(own) = &addresses {
+            cluster::require_original(&place, &description, &own.peer, &network).await?;
+        }
         let description = place.allow(fixed.compression.unwrap_or_default(), description)?;
         place.begin_joining(&description, runtime.random()?)?;
         let (hub, messages) = Hub::new(description.id.get(), runtime, settings)?;
@@ -146,6 +150,10 @@ async fn open_doors(
     }
     for listener in listeners.peers {
         hub.runtime.spawn(Box::pin(reception.clone().listen(listener)));
+    }
+    // A founder may yet learn that its address belongs to another cluster.
+    if is_alone && !hub.order(Order::AwaitVote).await.is_done() {
+        return;
     }
     for listener in listeners.clients {
         hub.runtime.spawn(Box::pin(clients.clone().listen(listener)));

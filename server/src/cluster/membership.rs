@@ -10,9 +10,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::num::NonZero;
+use std::path::Path;
 
 use engine::raft::NodeId;
 use serde::{Deserialize, Serialize};
+
+use crate::failure::Error;
 
 /// How many marks a node remembers. A peer that has missed more starts takes the node for a copy. To give it the benefit of the
 /// doubt would let in any copy that is started often enough.
@@ -38,6 +41,20 @@ pub struct Membership {
     pub starts: Starts,
     /// The last start of each peer that this node has talked to.
     pub met: BTreeMap<NodeId, Start>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
+}
+
+/// Why a directory may not be the member that it seems to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Doubt {
+    /// It has [founded](super::founding) its cluster only because it was empty.
+    Unconfirmed,
+    /// It has done so at the address of a member of this other cluster.
+    Claimed { by: ClusterId },
+    /// This node has shown it to be a [copy](super::copies).
+    Copy { by: NodeId },
 }
 
 /// What a cluster tells a new node.
@@ -74,7 +91,25 @@ pub struct Start {
 
 impl Membership {
     pub fn new(id: ClusterId, voters: BTreeSet<NodeId>, contacts: BTreeMap<NodeId, Contact>) -> Self {
-        Self { id, voters, contacts, starts: Starts::default(), met: BTreeMap::new() }
+        Self { id, voters, contacts, starts: Starts::default(), met: BTreeMap::new(), doubt: None }
+    }
+
+    /// Where the peers of node `id` know it, unless that is `address`.
+    pub fn former_address(&self, id: NodeId, address: &str) -> Option<&str> {
+        let known = self.contacts.get(&id).map(|contact| contact.peer.as_str());
+        known.filter(|known| *known != address && self.contacts.len() > 1)
+    }
+
+    /// Fails if node `id` must not run on this directory.
+    pub fn require_standing(&self, path: &Path, id: NodeId) -> Result<(), Error> {
+        match self.doubt {
+            None | Some(Doubt::Unconfirmed) => Ok(()),
+            Some(Doubt::Copy { by }) => Err(Error::Copied { path: path.into(), id, by }),
+            Some(Doubt::Claimed { by }) => {
+                let address = self.contacts.get(&id).map(|contact| contact.peer.clone()).unwrap_or_default();
+                Err(Error::OtherCluster { address, own: self.id.to_string(), other: by.to_string() })
+            }
+        }
     }
 }
 

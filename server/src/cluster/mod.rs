@@ -12,11 +12,14 @@
 //! | `frame` | the bytes on a peer port |
 //! | `network`, `connection` | the tasks that dial, accept, read and write |
 //! | `peers` | which connections the node has, and whom it refuses |
+//! | `founding`, `joining`, `copies` | how a directory becomes a member, and when it must not act as one |
 //! | `handover` | moves the lead without failing transactions |
 //! | `orders`, `status`, `backup`, `operator` | what operators can ask, and their client |
 
 mod backup;
 mod connection;
+mod copies;
+mod founding;
 mod frame;
 mod handover;
 mod joining;
@@ -37,9 +40,13 @@ use tokio::sync::mpsc::UnboundedSender;
 
 pub use backup::{BackupRequest, backup_of_stopped};
 use connection::ConnectionId;
+pub use copies::require_original;
+use founding::Founding;
+pub use founding::{found, found_on, found_unconfirmed};
 use frame::{Frame, Hello, Refusal, Signal};
 use handover::Handover;
 pub use joining::enroll;
+use membership::Doubt;
 pub use membership::{ClusterId, Contact, Enrolment, Membership};
 pub use network::{Addresses, Network, Reception};
 pub use operator::{ControlSocket, Operator, OperatorError, Remote};
@@ -73,6 +80,9 @@ pub struct Cluster<D: Disk> {
     /// As of the last tick.
     roster: Roster,
     peers: Peers,
+    founding: Founding,
+    /// Where the peers knew the node before this start, if it has moved.
+    former_address: Option<String>,
     pub handover: Handover,
     /// Whether the node had its vote when it started.
     was_voter: bool,
@@ -96,8 +106,10 @@ impl<D: Disk> Cluster<D> {
         let mut membership = match description.cluster.take() {
             Some(membership) => membership,
             None if !join.is_empty() => return Err(Error::JoinWithData(place.path)),
-            None => Membership::new(ClusterId(hub.runtime.random()?), BTreeSet::from([id]), [].into()),
+            None => founding::new_cluster(id, &*hub.runtime)?,
         };
+        let founding = Founding::new(&membership, &join);
+        let former_address = membership.former_address(id, &peer).map(String::from);
         membership.starts.add(hub.runtime.random()?);
         membership.contacts.insert(id, Contact { start: membership.starts.last().number, peer, sql });
         let cluster = Self {
@@ -109,6 +121,8 @@ impl<D: Disk> Cluster<D> {
             is_dirty: false,
             roster: Roster::default(),
             peers: Peers::new(network.clone(), hub.clone(), join),
+            founding,
+            former_address,
             handover: Handover::default(),
             is_removed: false,
             departed,
@@ -120,6 +134,13 @@ impl<D: Disk> Cluster<D> {
 
     fn store(&self) -> Result<(), Error> {
         Ok(self.place.write(&self.description.with(&self.membership))?)
+    }
+
+    /// Fails, and makes all later starts on this directory fail too.
+    fn end_for_good(&mut self, doubt: Doubt) -> Result<(), Error> {
+        self.membership.doubt = Some(doubt);
+        self.store()?;
+        self.membership.require_standing(&self.place.path, self.id)
     }
 
     fn hello(&self) -> Hello {
@@ -148,6 +169,7 @@ impl<D: Disk> Cluster<D> {
             self.is_dirty = true;
         }
         self.handover.tick(node);
+        self.founding.tick();
         self.tick_peers();
         Ok(())
     }

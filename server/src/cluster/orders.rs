@@ -135,6 +135,9 @@ impl Progress {
         node: &mut HostNode<D>,
         cluster: &Cluster<D>,
     ) -> Result<Option<Answer>, Error> {
+        if cluster.is_on_probation() {
+            return Ok(None);
+        }
         let membership = &cluster.membership;
         if let Some(id) = cluster.roster.id_of(token).and_then(NonZero::new) {
             let (voters, contacts) = (node.raft().members().voters.clone(), membership.contacts.clone());
@@ -245,7 +248,7 @@ impl Progress {
 fn has_joined<D: Disk>(node: &HostNode<D>, cluster: &Cluster<D>) -> bool {
     // While the old voters must agree too, the new node cannot stand in for one of them. A second node never can.
     let is_promoted = has_vote(node) && node.raft().members().outgoing.len() <= 1;
-    cluster.was_voter || is_promoted
+    (cluster.was_voter || is_promoted) && !cluster.is_on_probation()
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it ends an order, whose other steps return `None`")]

@@ -8,6 +8,7 @@ use engine::raft::NodeId;
 
 use super::connection::{Connection, ConnectionId};
 use super::frame::{Hello, Refusal, Signal};
+use super::membership::Doubt;
 use super::{Cluster, Contact, Event, Network};
 use crate::failure::Error;
 use crate::hub::{Hub, Message};
@@ -117,7 +118,16 @@ impl<D: Disk> Cluster<D> {
         if !missing.is_empty() || self.peers.connections.is_empty() {
             missing.extend(self.peers.join.iter().filter(|join| addresses(true).all(|known| known != **join)).cloned());
         }
+        // If the rival answers there, it is the original. To wait for the peers would let this copy in when that restarts.
+        if !self.peers.rivals.is_empty() {
+            missing.push(self.known_address().into());
+        }
         missing
+    }
+
+    /// Where the peers have known this node until it started.
+    fn known_address(&self) -> &str {
+        self.former_address.as_deref().unwrap_or(&self.membership.contacts[&self.id].peer)
     }
 
     pub(super) fn dialled(&mut self, address: &str, result: io::Result<(Hello, Socket)>) -> Result<(), Error> {
@@ -143,7 +153,11 @@ impl<D: Disk> Cluster<D> {
                 return Err(Error::OtherCluster { address: address.into(), own, other });
             }
             self.peers.warn(&format!("refused node {peer} of cluster {other}: this node belongs to cluster {own}"));
-            return Ok(());
+            return self.note_stranger(hello);
+        }
+        let is_rival = peer == self.id && start != self.membership.starts.last();
+        if is_rival && dialled == Some(self.known_address()) {
+            return self.end_for_good(Doubt::Copy { by: peer });
         }
         // A node can be among the addresses that it joins.
         if peer == self.id || peer == 0 {
@@ -178,6 +192,7 @@ impl<D: Disk> Cluster<D> {
         }
         tracing::info!(peer, "connected to a node");
         self.is_dirty |= self.membership.met.insert(peer, start) != Some(start);
+        self.is_dirty |= self.membership.doubt.take().is_some();
         connection.signal(&Signal::Contacts(self.membership.contacts.clone()));
         self.peers.connections.insert(peer, connection);
         self.peers.to_greet = Some(peer);
@@ -203,24 +218,33 @@ impl<D: Disk> Cluster<D> {
         }
     }
 
+    /// A node at its old address may be the original after all, so it can try again.
+    fn end_as_copy(&mut self, by: NodeId) -> Result<(), Error> {
+        if self.former_address.is_some() {
+            return self.end_for_good(Doubt::Copy { by });
+        }
+        Err(Error::Copied { path: self.place.path.clone(), id: self.id, by })
+    }
+
     pub(super) fn refused(&mut self, by: NodeId, refusal: Refusal) -> Result<(), Error> {
         self.peers.connections.remove(&by);
-        let copied = || Error::Copied { path: self.place.path.clone(), id: self.id, by };
         match refusal {
             Refusal::Removed => self.is_removed = true,
+            // Those that have accepted it may be copies too.
+            Refusal::Copy if self.former_address.is_some() => return self.end_as_copy(by),
             // Then that peer may have met the copy first.
             Refusal::Copy if self.peers.connections.values().any(|connection| connection.is_accepted) => {
                 self.peers.warn(&format!(
                     "node {by} knows another process under the id of this node: replace one of the two"
                 ));
             }
-            Refusal::Copy => return Err(copied()),
+            Refusal::Copy => return self.end_as_copy(by),
             Refusal::Running => {
                 let now = self.peers.now;
                 let earlier = self.peers.rivals.get(&by).filter(|(_, last)| now - last < u64::from(SILENT_TICKS));
                 let first = earlier.map_or(now, |(first, _)| *first);
                 if now - first >= RIVAL_TICKS {
-                    return Err(copied());
+                    return self.end_as_copy(by);
                 }
                 self.peers.rivals.insert(by, (first, now));
             }

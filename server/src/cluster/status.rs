@@ -138,7 +138,7 @@ impl Status {
             applied_index: node.machine().applied(),
             watermark: node.machine().store().watermark(),
             sessions: node.connections(),
-            is_ready: has_vote(node) && raft.leader().is_some(),
+            is_ready: has_vote(node) && raft.leader().is_some() && !cluster.is_some_and(Cluster::is_on_probation),
             // No node has the id 0.
             members: members.others(0).map(member).collect(),
             checks: Some(Checks {
