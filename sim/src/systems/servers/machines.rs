@@ -24,6 +24,7 @@ use super::branch::BranchState;
 use super::damage::Health;
 use super::hold::Hold;
 use super::jobs::Jobs;
+use super::life_cycle::Join;
 use super::network::{Network, elapsed, ip_of};
 use super::observer::ProcessObserver;
 use super::overdue::Overdue;
@@ -78,6 +79,7 @@ pub struct Machine {
     pub store: Cell<Store>,
     /// Set while a trial has made its log or its data differ from those of the others.
     pub is_odd: Cell<bool>,
+    pub(super) join: Join,
     pub(super) health: Health,
     pub(super) disk_stalled: Hold,
     pub(super) jobs_held: Hold,
@@ -156,6 +158,18 @@ impl Machine {
     /// Whether its process has ended with an error that `is_meant` accepts.
     pub fn was_refused(&self, is_meant: impl Fn(&server::Error) -> bool) -> bool {
         matches!(&*self.state.borrow(), State::Refused(error) if is_meant(error))
+    }
+
+    /// Lets a guest start again.
+    pub fn forget_refusal(&self) {
+        if self.was_refused(|_| true) {
+            self.state.replace(State::Down);
+        }
+    }
+
+    /// The machine is down, and never starts again.
+    pub fn discard(&self) {
+        self.state.replace(State::Removed);
     }
 
     /// As SIGTERM does.
@@ -273,6 +287,7 @@ impl World {
             store: Cell::new(self.scenario.store_of(number)),
             is_guest,
             is_odd: Cell::new(false),
+            join: Join::default(),
             health: Health::default(),
             disk_stalled: Hold::default(),
             jobs_held: Hold::default(),
@@ -382,6 +397,7 @@ impl World {
         // The guards against open ports read these two, and the listeners stand for ports that are safe.
         settings.peer_listen = Some(settings.listen);
         settings.join = join;
+        settings.replace = machine.join.replaces.get().map(usize::from);
         settings.flush_entries = 1 + self.below(100);
         settings.raft_log_size = self.scenario.raft_log_size as usize;
         settings.peer_queue_size = self.scenario.peer_queue_size as usize;
@@ -401,7 +417,8 @@ impl World {
         }
         machine.id.set(Some(id));
         let machines = self.machines.borrow();
-        let mut holders = machines.iter().filter(|other| !other.is_guest && other.id.get() == Some(id));
+        let mut holders =
+            machines.iter().filter(|other| !other.is_guest && !other.is_odd.get() && other.id.get() == Some(id));
         self.record.compared("members", 1);
         if let (Some(first), Some(second)) = (holders.next(), holders.next()) {
             let message = format!("m{} and m{} are both node {id}", first.number, second.number);
@@ -425,8 +442,11 @@ impl World {
                 if machine.is_guest {
                     return machine.end(State::Refused(error));
                 }
-                let is_contradicted =
-                    machine.is_odd.get() && matches!(error, server::Error::Node(node::Error::Forgot(_)));
+                let is_contradicted = machine.is_odd.get()
+                    && matches!(
+                        error,
+                        server::Error::Node(node::Error::Forgot(_)) | server::Error::OtherCluster { .. }
+                    );
                 // A new node gives up if its cluster has no quorum for long.
                 let has_given_up = matches!(error, server::Error::Join(_));
                 if machine.disk_explains(&error, earlier_errors) {

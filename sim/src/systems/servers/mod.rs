@@ -17,6 +17,7 @@ mod environment;
 mod faults;
 mod hold;
 mod jobs;
+mod life_cycle;
 mod machines;
 mod network;
 mod observer;

@@ -32,6 +32,8 @@ pub(super) struct ProcessObserver {
     machine: Rc<Machine>,
     /// The steps of the lock table when it was checked last.
     lock_steps: u64,
+    /// Set for a new node until it has applied something.
+    is_empty_learner: bool,
     chores: Hold,
     dice: Dice,
 }
@@ -42,6 +44,7 @@ impl ProcessObserver {
             world: Rc::clone(world),
             machine: Rc::clone(machine),
             lock_steps: 0,
+            is_empty_learner: false,
             chores: Hold::default(),
             dice: world.new_dice(),
         }
@@ -61,6 +64,15 @@ impl ProcessObserver {
         let record = &self.world.record;
         record.note(format!("found on m{}: {message}", self.machine.number));
         record.fail(Verdict::Safety(Finding { evidence, ..record.finding(checker, &anomaly, message) }));
+    }
+
+    /// A leader can promote a learner as soon as that has ended its recovery.
+    fn check_readiness(&mut self, node: &Node) {
+        self.is_empty_learner &= node.machine().applied() == 0;
+        if self.is_empty_learner && !node.is_recovering() {
+            let message = format!("m{} offers its vote before it has any data", self.machine.number);
+            self.world.record.fail(self.world.violation(Verdict::Safety, "members", "early-vote", message));
+        }
     }
 
     /// A log or a store must survive crashes by itself. The peers would repair it, and so hide the loss from all other checks.
@@ -83,6 +95,7 @@ impl ProcessObserver {
 impl Observer<Files> for ProcessObserver {
     fn opened(&mut self, node: &Node) {
         self.check_loss(node.repaired());
+        self.is_empty_learner = self.machine.id.get().is_none() && node.is_recovering();
         self.report(|monitor| monitor::opened(monitor, node));
     }
 
@@ -101,6 +114,7 @@ impl Observer<Files> for ProcessObserver {
         if self.world.scenario.environment.disks.is_some() {
             self.machine.disk.tell_time_us(elapsed().as_micros() as u64);
         }
+        self.check_readiness(node);
         self.report(|monitor| monitor::before_sync(monitor, node.raft()));
     }
 
@@ -117,6 +131,9 @@ impl Observer<Files> for ProcessObserver {
         self.machine.health.note_turn(node.raft());
         let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
         self.judge(inspected);
+        if self.machine.join.dies_in_turn(node.raft()) {
+            self.machine.disk.power_loss();
+        }
     }
 
     async fn wait_for_disk(&mut self) {

@@ -23,7 +23,7 @@ const DAY_MS: i64 = 86_400_000;
 const CLOCK_PAUSE: Duration = Duration::from_secs(2);
 
 /// Tries again while the cluster elects a leader.
-async fn write(world: &World, machine: &Machine, value: &str) -> Result<(), Broken> {
+pub(super) async fn write(world: &World, machine: &Machine, value: &str) -> Result<(), Broken> {
     let update = format!("UPDATE trials SET v = '{value}' WHERE k = 0");
     let is_written = async || query(world, machine, &update).await.is_ok();
     require(world.within(30, is_written).await, || format!("m{} takes no write", machine.number))

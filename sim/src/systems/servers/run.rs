@@ -10,12 +10,12 @@ use server::MemberState;
 use sim_core::{Played, Purpose, isolation};
 use tokio::sync::oneshot;
 
-use super::Scenario;
 use super::branch::allowing_crash;
 use super::machines::{Machine, OUTSIDE, World, spawn_on};
 use super::network::ip_of;
 use super::record::Record;
 use super::sql::Connection;
+use super::{Scenario, Trial};
 use crate::host::{stacks, thread_cpu_us};
 use crate::run::verdict::{Finding, Verdict};
 use crate::systems::mixed::{Failure, Mix};
@@ -67,6 +67,9 @@ async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
     set_up(world, &mix, &founder).await.map_err(|failure| {
         world.violation(Verdict::Liveness, "recovery", "setup", format!("a single node takes no tables: {failure}"))
     })?;
+    if world.scenario.trials.contains(&Trial::FailedJoin) {
+        Trial::FailedJoin.hold(world).await?;
+    }
     for _ in 1..world.scenario.nodes {
         world.start(&world.add_machine(false));
     }

@@ -20,6 +20,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::backup::restore;
 use super::cancel;
 use super::faults::cut;
+use super::life_cycle;
 use super::machines::{Machine, World};
 use super::odd_node;
 use super::run::settle;
@@ -67,10 +68,18 @@ pub enum Trial {
     WrongClock,
     /// A cancel request with the right secret ends a wait for a lock. So does the timeout of an idle holder.
     Cancel,
+    /// A new node dies at some step of its join. The cluster goes on, and can remove it. Also held while the founder is alone.
+    FailedJoin,
+    /// A member loses its disk, and its next join replaces its old id.
+    Replacement,
+    /// Copies of one or two directories start elsewhere while the originals restart. The copies end, also at their next start.
+    Copies,
+    /// A member that starts on an empty directory does not go on as a second cluster.
+    EmptyFounder,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
-const TRIALS: [(Trial, &str, u32); 17] = [
+const TRIALS: [(Trial, &str, u32); 21] = [
     (Trial::Handover, "handover", 150_000),
     (Trial::NoQuorum, "no-quorum", 80_000),
     (Trial::Copy, "copy", 80_000),
@@ -88,6 +97,10 @@ const TRIALS: [(Trial, &str, u32); 17] = [
     (Trial::Divergence, "divergence", 50_000),
     (Trial::WrongClock, "wrong-clock", 100_000),
     (Trial::Cancel, "cancel", 100_000),
+    (Trial::FailedJoin, "failed-join", 300_000),
+    (Trial::Replacement, "replacement", 400_000),
+    (Trial::Copies, "copies", 300_000),
+    (Trial::EmptyFounder, "empty-founder", 350_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -120,8 +133,14 @@ impl Trial {
 
     pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
         let least_members = match self {
-            Self::OldImage | Self::Divergence => 3,
-            Self::Handover | Self::NoQuorum | Self::Copy | Self::Stranger | Self::Oversized => 2,
+            Self::OldImage | Self::Divergence | Self::Replacement => 3,
+            Self::Handover
+            | Self::NoQuorum
+            | Self::Copy
+            | Self::Stranger
+            | Self::Oversized
+            | Self::Copies
+            | Self::EmptyFounder => 2,
             _ => 1,
         };
         // With the usual retention, records stay for millions of entries.
@@ -140,6 +159,10 @@ impl Trial {
             Self::NoQuorum => no_quorum(world, &machine).await,
             Self::Copy => copy(world, &machine).await,
             Self::Stranger => stranger(world, &machine).await,
+            Self::FailedJoin => life_cycle::failed_join(world, &machine).await,
+            Self::Replacement => life_cycle::replacement(world, &machine).await,
+            Self::Copies => life_cycle::copies(world, &machine).await,
+            Self::EmptyFounder => life_cycle::empty_founder(world, &machine).await,
             Self::Garbage => garbage(world, &machine).await,
             Self::Orphans => orphans(world, &machine).await,
             Self::Notification => notification(world, &machine).await,
@@ -198,12 +221,14 @@ async fn copy(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
         machine.kill();
         settle(world).await?;
     }
+    // The copy cannot find its original, so it is up to the peers.
+    cut(world, std::slice::from_ref(&twin), std::slice::from_ref(machine), true);
     world.start(&twin);
     let has_ended = async || twin.was_refused(|error| matches!(error, server::Error::Copied { .. }));
-    require(world.within(20, has_ended).await, || format!("the copy of m{} was not refused", machine.number))
+    require(world.within(30, has_ended).await, || format!("the copy of m{} was not refused", machine.number))
 }
 
-fn copy_files(from: &SimDisk, to: &SimDisk) {
+pub(super) fn copy_files(from: &SimDisk, to: &SimDisk) {
     let copy = |path: &str| {
         let source = from.open(path)?;
         let mut content = vec![0; source.len()? as usize];
