@@ -134,7 +134,6 @@ fn the_pods_form_one_cluster_also_after_the_founder_has_lost_its_volume() {
     let _again = pods.start(0);
     assert_eq!(succeeds(&["sql", &url(0), "-c", "TABLE t"]), "7\n");
     let peer = pods.address(0, "peers");
-    succeeds(&["remove", peer, "1", "--certificates", &secret]);
     let status: server::Status =
         serde_json::from_str(&succeeds(&["status", peer, "--json", "--certificates", &secret])).unwrap();
     assert_eq!(status.members.iter().map(|member| member.id).collect::<Vec<_>>(), [2, 3, 4]);

@@ -7,6 +7,7 @@ mod demo;
 mod deploying;
 mod encryption;
 mod files;
+mod life_cycle;
 mod monitoring;
 mod nodes;
 mod outdated;

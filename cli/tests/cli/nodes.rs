@@ -27,7 +27,11 @@ pub fn serve(data: &Path, join: Option<&Node>) -> Command {
 
 impl Node {
     pub fn start(data: &Path, join: Option<&Self>) -> Self {
-        let mut process = serve(data, join).arg("--log-level=error").stdout(Stdio::piped()).spawn().unwrap();
+        Self::start_with(data, &mut serve(data, join))
+    }
+
+    pub fn start_with(data: &Path, command: &mut Command) -> Self {
+        let mut process = command.arg("--log-level=error").stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
         let mut line = || lines.next().expect("the node starts").unwrap();
         let served = Served { port: line().rsplit(' ').next().unwrap().parse().unwrap(), process };

@@ -9,7 +9,7 @@ FROM debian:bookworm-slim
 RUN useradd --uid 10001 --user-group --no-create-home orrery && install -d -o orrery -g orrery /var/lib/orrery
 COPY --from=build /orrery/target/fastest/orrery /usr/local/bin/orrery
 USER 10001:10001
-# Below the root of the volume, where lost+found may be.
+# Below the root of the volume, which another user may own.
 ENV ORRERY_DATA=/var/lib/orrery/data
 VOLUME /var/lib/orrery
 EXPOSE 5433 7001 9187

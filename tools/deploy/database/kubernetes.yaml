@@ -79,7 +79,7 @@ spec:
                   founder=
                 fi
               done
-              [ "$founder" != "$POD" ] || set --
+              [ "$founder" != "$POD" ] || orrery init "$ORRERY_DATA" >&2
               exec orrery serve "$@"
           env:
             - name: POD
