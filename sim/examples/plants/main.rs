@@ -138,7 +138,9 @@ fn patches(directory: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     // The switch for the bugs is the only patch outside of the folders of the layers. Blind sets have a method of their own.
     for (layer, name) in series
         .lines()
-        .filter(|line| !line.starts_with("blind-") && !line.starts_with("repaired/"))
+        .filter(|line| {
+            !line.starts_with("blind-") && !line.starts_with("repaired/") && !line.starts_with("operations/")
+        })
         .filter_map(|line| line.split_once('/'))
     {
         let path = directory.join(layer).join(format!("{name}.patch"));
