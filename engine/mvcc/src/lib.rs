@@ -18,6 +18,7 @@ mod gap;
 mod garbage;
 mod layout;
 pub mod locks;
+mod occupancy;
 mod overlay;
 mod parallel;
 mod past;
@@ -43,6 +44,8 @@ use std::sync::atomic::AtomicBool;
 pub use claims::Claims;
 #[doc(hidden)]
 pub use claims::{Known, Mark};
+#[doc(hidden)]
+pub use occupancy::Occupancy;
 #[doc(hidden)]
 pub use overlay::{with_writers, without_writes};
 #[doc(hidden)]
@@ -244,6 +247,11 @@ pub trait Transaction {
     /// The present figures of the storage, if the transaction runs on one.
     fn storage(&self) -> Result<Option<storage::Report>, Error> {
         Ok(None)
+    }
+    /// `None` if the transaction runs on no store.
+    #[doc(hidden)]
+    fn occupancy(&self) -> Option<&dyn Occupancy> {
+        None
     }
     /// What earlier statements have noted for later ones and for the commit. A rollback removes notes like writes.
     fn notes(&self) -> Cow<'_, [Vec<u8>]> {

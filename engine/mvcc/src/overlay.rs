@@ -189,6 +189,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.meta(key)
     }
 
+    fn occupancy(&self) -> Option<&dyn super::Occupancy> {
+        self.overlay.base.occupancy()
+    }
+
     fn storage(&self) -> Result<Option<Report>, Error> {
         self.overlay.base.storage()
     }

@@ -147,6 +147,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         self.reader.pause();
     }
 
+    fn occupancy(&self) -> Option<&dyn super::Occupancy> {
+        Some(&self.reader)
+    }
+
     fn cancelled(&self) -> Option<&AtomicBool> {
         self.reader.cancelled()
     }

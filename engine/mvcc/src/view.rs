@@ -219,6 +219,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.spill.is_some()
     }
 
+    fn occupancy(&self) -> Option<&dyn super::Occupancy> {
+        Some(&self.reader)
+    }
+
     fn storage(&self) -> Result<Option<Report>, Error> {
         Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
     }

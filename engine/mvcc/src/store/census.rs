@@ -135,6 +135,7 @@ struct Scan {
 }
 
 impl Count {
+    /// `table` can also be the prefix of only its rows, or of one index.
     pub fn new<S: Storage>(table: &[u8], store: &Store<S>) -> Result<Self, Error> {
         let mut retired = Vec::new();
         for entry in store.storage.entries(layout::versions_in(&prefix_range(&space::retired(table)))) {
@@ -148,7 +149,7 @@ impl Count {
         let scan = Scan {
             next,
             end,
-            rows: layout::common_start(&space::rows_of(table)),
+            rows: layout::common_start(&space::rows_of(space::table_of(table))),
             retired,
             periods: (store.watermark, (store.applied - store.watermark) / PERIODS + 1),
             last_bytes: None,

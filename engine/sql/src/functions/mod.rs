@@ -35,6 +35,7 @@ pub(crate) mod routine;
 mod search;
 mod session;
 mod signals;
+pub(crate) mod sizes;
 mod system;
 mod table;
 mod text;

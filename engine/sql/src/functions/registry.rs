@@ -60,6 +60,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     extensions::unaccent::FUNCTIONS,
     extensions::uuid::FUNCTIONS,
     super::monitoring::FUNCTIONS,
+    super::sizes::FUNCTIONS,
     super::login::FUNCTIONS,
     super::transaction::FUNCTIONS,
 ];

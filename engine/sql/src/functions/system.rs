@@ -34,14 +34,8 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     })
     .stable(),
     Scalar::new("getdatabaseencoding", &[], DataType::Text, |_| Ok("UTF8".into())).stable(),
-    // Features that Orrery lacks, and sizes, which it does not count.
+    // Features that Orrery lacks.
     Scalar::new("shobj_description", &[INTEGER, TEXT], DataType::Text, none).stable(),
-    Scalar::new("pg_database_size", &[ANY], DataType::Integer, none).stable(),
-    Scalar::new("pg_indexes_size", &[ANY], DataType::Integer, none).stable(),
-    Scalar::new("pg_relation_size", &[ANY], DataType::Integer, none).stable(),
-    Scalar::new("pg_table_size", &[ANY], DataType::Integer, none).stable(),
-    Scalar::new("pg_tablespace_size", &[ANY], DataType::Integer, none).stable(),
-    Scalar::new("pg_total_relation_size", &[ANY], DataType::Integer, none).stable(),
     Scalar::new("pg_size_pretty", &[Argument::FLOAT], DataType::Text, size),
     Scalar::new("pg_get_function_sqlbody", &[INTEGER], DataType::Text, none).stable(),
     Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none).stable(),

@@ -99,6 +99,11 @@ impl<'t> Key<'t> {
         Self { parts: keys.iter().map(part).collect(), condition: condition.as_deref(), ..Self::built(table, index) }
     }
 
+    /// `None` for the primary key, and for an index that is only recorded.
+    pub fn stored_index(&self) -> Option<&'t Index> {
+        self.table.indexes.iter().find(|index| index.name == self.name)
+    }
+
     pub fn full_name(&self) -> QualifiedName {
         self.table.name_of_part(&self.name)
     }

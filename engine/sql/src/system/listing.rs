@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use super::comments::Comments;
 use super::part::{self, Extent, Wanted};
+use super::sizes::Footprints;
 use super::{
     BLOCK, Class, FIRST, INFORMATION, Natives, PG_CATALOG, ROW_TYPE, Result, TEMPORARY_SCHEMA, TextBinder, keys, oid,
     system_table, types,
@@ -50,6 +51,7 @@ pub struct Listing {
     indexes: OnceLock<BTreeMap<QualifiedName, i64>>,
     pub(super) types: OnceLock<BTreeMap<i64, types::Type>>,
     pub(super) comments: OnceLock<Comments>,
+    pub(super) footprints: Arc<Footprints>,
 }
 
 /// An object with a number.
@@ -219,6 +221,7 @@ impl Listing {
             settings: self.settings.clone(),
             server_settings: self.server_settings.clone(),
             locks: Arc::clone(&self.locks),
+            footprints: Arc::clone(&self.footprints),
             is_postgres: self.is_postgres,
             ..Self::default()
         })
