@@ -119,6 +119,8 @@ pub use session::{SessionState, Step};
 pub use settings::inbox::{Delivery, Inbox, Notification};
 pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, SessionDefault, Variables};
 #[doc(hidden)]
+pub use cache::usage::StatementEnd;
+#[doc(hidden)]
 pub use settings::{inbox::Subscription, learned::Learned, signals::Signals};
 #[doc(hidden)]
 pub use settings::{inputs, monitor};

@@ -17,7 +17,7 @@ use crate::sql::inputs::Inputs;
 use crate::sql::locking::{Locker, Next};
 use crate::sql::types::Value;
 use crate::sql::{
-    self, AsOf, Error, Failure, Kind, Locking, Output, Prepared, SessionState, SqlState, Step, Variables, catch_panic,
+    self, AsOf, Error, Failure, Kind, Locking, Output, Prepared, SessionState, SqlState, StatementEnd, Step, Variables, catch_panic,
 };
 use crate::storage::Storage;
 
@@ -110,6 +110,9 @@ impl<S: Storage> Session<S> {
     /// statement is a transaction of its own.
     pub fn execute(&mut self, sql: &str) -> Result<Vec<Output>> {
         let statements = catch_panic(|| sql::parse_all_within(sql, self.state.variables().limits()));
+        if let Err(error) = &statements {
+            self.inputs.end_statement(StatementEnd::Failed(error.state), self.in_transaction());
+        }
         let statements = self.end(statements.map_err(Failure::from))?;
         let text = Arc::from(sql);
         let prepare = |(number, statement)| Prepared::new(statement).parsed_from(Arc::clone(&text), number);
@@ -129,6 +132,7 @@ impl<S: Storage> Session<S> {
                 .in_a_transaction(prepared, |shared, txn, variables| shared.execute(prepared, params, txn, variables)),
             kind => self.control(kind),
         };
+        self.count_statement(&result, matches!(result, Ok(Output::Rollback)));
         self.end(result)
     }
 
@@ -169,9 +173,20 @@ impl<S: Storage> Session<S> {
                 })
             })
         });
+        self.count_statement(&result, false);
         // The rows of a query with locks are final only now.
         _ = self.end(result)?.iter().try_for_each(|values| row(values));
         Ok(())
+    }
+
+    fn count_statement<T>(&self, result: &Result<T>, is_rollback: bool) {
+        let end = match result {
+            Ok(_) if is_rollback => StatementEnd::RolledBack,
+            Ok(_) => StatementEnd::Succeeded,
+            Err(Failure::Sql(error)) => StatementEnd::Failed(error.state),
+            Err(Failure::Storage(_)) => StatementEnd::Failed(SqlState::INTERNAL_ERROR),
+        };
+        self.inputs.end_statement(end, self.in_transaction());
     }
 
     /// Ends a statement. After a failure, the open transaction can only be rolled back.

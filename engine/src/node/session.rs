@@ -14,7 +14,7 @@ use crate::disk::Disk;
 use crate::mvcc::Time;
 use crate::plugin::Plugins;
 use crate::sql::locking::Locker;
-use crate::sql::{self, Description, Notice, Prepared, Reported, SessionState, SqlState, Variables, types::Value};
+use crate::sql::{self, Description, Notice, Prepared, Reported, SessionState, SqlState, StatementEnd, Variables, types::Value};
 use crate::storage::Storage;
 
 pub(super) struct Session {
@@ -137,10 +137,23 @@ impl Session {
                 inputs.committed(position);
             }
         }
+        self.count_statement(&body);
         let reply = Arc::new(Reply { client, request: self.request, body });
         self.waiting = Waiting::Nothing;
         self.answer = Some(Arc::clone(&reply));
         replies.push(reply);
+    }
+
+    fn count_statement(&self, reply: &ReplyBody) {
+        let end = match reply {
+            ReplyBody::Executed { output: sql::Output::Rollback, .. } => StatementEnd::RolledBack,
+            ReplyBody::Executed { .. } => StatementEnd::Succeeded,
+            ReplyBody::Failed(error) => StatementEnd::Failed(error.state),
+            ReplyBody::Connected(_) | ReplyBody::NotConnected | ReplyBody::Redirected(_) => return,
+        };
+        if let Some(inputs) = self.state.variables().inputs() {
+            inputs.end_statement(end, self.state.txn().is_some());
+        }
     }
 
     /// Answers with an error, which also makes the open transaction fail.

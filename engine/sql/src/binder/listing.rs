@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use super::trigger::old_and_new;
 use super::{Binder, Output, Query, Result, Scope};
+use crate::algebra::{Expr, Node};
 use crate::catalog::Catalog;
 use crate::error::Failure;
-use crate::functions::Registry;
+use crate::functions::sizes::MEASURED_COLUMNS;
+use crate::functions::{Function, Registry};
 use crate::names::QualifiedName;
 use crate::schema::{Column, Row, Table};
 use crate::syntax::ast;
@@ -61,6 +63,20 @@ impl Binder<'_> {
         } else {
             table.rows(&listing, self.catalog)
         }
+    }
+
+    /// Fills in the [`MEASURED_COLUMNS`], if a system table has them.
+    pub(super) fn with_measured_columns(&self, table: &SystemTable, rows: Node) -> Result<Node> {
+        if table.name != "pg_stat_user_tables" {
+            return Ok(rows);
+        }
+        let mut exprs: Vec<Expr> = (0..rows.width()).map(Expr::Column).collect();
+        for scalar in MEASURED_COLUMNS {
+            let function = Function::Catalog(scalar, self.listing()?);
+            let position = table.shape().position(|(name, _)| name == function.name()).expect("the view has the column");
+            exprs[position] = Expr::Call(function, vec![Expr::Column(0)]);
+        }
+        Ok(Node::Project { input: Box::new(rows), exprs })
     }
 
     fn text_binder(&self) -> Box<dyn TextBinder> {

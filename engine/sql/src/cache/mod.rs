@@ -4,6 +4,7 @@
 
 mod clock;
 pub(crate) mod results;
+pub(crate) mod usage;
 pub(crate) mod workload;
 
 pub use clock::ClockCache;
@@ -12,6 +13,7 @@ pub use clock::ClockCache;
 pub struct QueryCaches {
     pub results: results::ResultCache,
     pub(crate) workload: workload::Workload,
+    pub(crate) usage: std::sync::Arc<usage::Usage>,
 }
 
 /// The content belongs to other sessions too, so it appears in no log.

@@ -33,6 +33,7 @@ mod progress;
 pub(crate) mod referrers;
 mod resolve;
 pub(crate) mod statistics;
+mod usage;
 mod verifier;
 mod viewer;
 

@@ -5,6 +5,7 @@
 
 use super::create::push_column;
 use super::{Change, Result};
+use crate::cache::usage::{AccessPath, Counts};
 use crate::algebra::Node;
 use crate::binder::{self, Binder, Query};
 use crate::catalog::{Object, View, put_table};
@@ -172,6 +173,9 @@ impl Change<'_> {
             let row = check_row(&target, row.collect::<std::result::Result<_, _>>()?, || self.context())?;
             self.insert(table, &row)?;
             count += 1;
+        }
+        if let Some(ledger) = self.environment.ledger() {
+            ledger.add((table.id, AccessPath::Table), Counts { inserted: count as u64, ..Counts::default() });
         }
         Ok(count)
     }

@@ -153,6 +153,7 @@ impl Change<'_> {
     /// The number for a new object, which belongs to the user.
     fn new_id(&mut self) -> Result<u32> {
         let (id, owner) = (next_table(self.txn)?, self.session().user()?.id);
+        self.session().begin_usage(id)?;
         if owner != 0 {
             Properties { owner, ..Properties::default() }.put(id, self.txn)?;
         }

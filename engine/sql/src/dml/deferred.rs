@@ -88,7 +88,7 @@ pub(super) fn duplicate(
         return Ok(None);
     }
     let columns: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
-    let rows = foreign::matching(table, &columns, values, txn)?;
+    let rows = foreign::matching(table, &columns, values, txn, None)?;
     let Some((_, row)) = rows.get(1) else { return Ok(None) };
     Ok(Some(write::duplicate(table, &columns, row, &index.name, viewer.may_read(table, txn)?)))
 }

@@ -12,6 +12,7 @@ use super::write::{Change, key_detail, shown_values};
 use super::{Writing, deferred};
 use crate::algebra::{Access, Binary, Expr, KeyRange, Node, Scan};
 use crate::binder::{Binder, Target};
+use crate::cache::usage::Ledger;
 use crate::catalog::{Catalog, Viewer};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor;
@@ -136,7 +137,7 @@ impl References {
             let key = &child.foreign_keys[*key];
             // The rows that referred to the values may be gone or changed. NO ACTION also lets another row take the values over.
             if (*is_strict || !has_key(parent, &key.referenced, values, writing.txn)?)
-                && !matching(child, &key.columns, values, writing.txn)?.is_empty()
+                && !matching(child, &key.columns, values, writing.txn, writing.environment.ledger())?.is_empty()
             {
                 let error =
                     still_referred_to(parent, child, key, values, writing.viewer.may_read(parent, writing.txn)?);
@@ -247,7 +248,7 @@ impl References {
                 });
                 continue;
             }
-            for (row_key, old) in matching(child, &key.columns, &values, &*writing.txn)? {
+            for (row_key, old) in matching(child, &key.columns, &values, &*writing.txn, writing.environment.ledger())? {
                 if !seen.insert(row_key.clone()) {
                     continue;
                 }
@@ -352,7 +353,7 @@ pub(super) fn dangling(
     let parent = Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))?;
     // The row that made this reference may itself have been changed or deleted since.
     let dangles = !has_key(&parent, &key.referenced, values, txn)?
-        && (is_deferred || !matching(table, &key.columns, values, txn)?.is_empty());
+        && (is_deferred || !matching(table, &key.columns, values, txn, None)?.is_empty());
     dangles.then(|| Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))).transpose()
 }
 
@@ -433,6 +434,7 @@ pub(crate) fn matching(
     columns: &[usize],
     values: &[Value],
     txn: &dyn Transaction,
+    ledger: Option<&Ledger>,
 ) -> Result<Vec<(RowKey, Row)>> {
     let width = table.columns.len();
     let equal = |(&column, value): (&usize, &Value)| {
@@ -465,7 +467,7 @@ pub(crate) fn matching(
         filter,
     };
     let node = Node::Scan(Box::new(scan));
-    let context = executor::Context::new(txn, &[]).with_read(Read::Constraint);
+    let context = executor::Context::new(txn, &[]).with_read(Read::Constraint).with_ledger(ledger);
     let rows = executor::open(&node, &context)?.collect()?;
     rows.into_iter()
         .map(|mut row| {

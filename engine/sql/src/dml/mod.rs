@@ -14,6 +14,7 @@ mod load;
 mod merge;
 mod policy;
 mod trigger;
+mod usage;
 mod write;
 mod writing;
 
@@ -201,6 +202,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
         }
         let key = put_row(&target.table, &row, writing.txn, writing.viewer)?;
         writing.references.inserted(&target.table, &row);
+        writing.counter.of(&target.table).inserted += 1;
         if target.triggers.is_some() {
             writing.after_row(&target.table, &[None, Some(row.clone())])?;
         }
@@ -308,6 +310,7 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
         }
         add_new(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
     }
+    writing.counter.of(&target.table).updated += count as u64;
     returned.finish(count, writing)
 }
 
@@ -373,6 +376,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
         count += changes.len();
         apply(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
     }
+    writing.counter.of(&target.table).deleted += count as u64;
     returned.finish(count, writing)
 }
 

@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use super::trigger::Queue;
+use super::usage::WriteCounter;
 use super::{Change, References, Result, apply, check_row};
 use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
@@ -44,6 +45,7 @@ pub(crate) struct Writing<'a> {
     tables: Vec<Arc<Table>>,
     pub(super) references: References,
     pub(super) queue: Queue,
+    pub(super) counter: WriteCounter<'a>,
 }
 
 impl<'a> Writing<'a> {
@@ -61,6 +63,7 @@ impl<'a> Writing<'a> {
             tables: Vec::new(),
             references: References::default(),
             queue: Queue::default(),
+counter: WriteCounter::new(environment.ledger()),
         }
     }
 
@@ -223,6 +226,7 @@ impl<'a> Writing<'a> {
         let mut old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
         self.complete(target, old.as_mut())?;
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
+        self.counter.add(table, std::slice::from_ref(&change));
         let key = apply(table, vec![change], self.txn, &mut self.references, self.viewer)?.unwrap_or(key);
         self.after_row(table, &rows)?;
         let [old, new] = rows;
@@ -240,6 +244,7 @@ impl<'a> Writing<'a> {
             *new = new.take().map(|new| self.check_row(target, event, new)).transpose()?;
         }
         let count = changes.len() as u64;
+        self.counter.add(&target.table, &changes);
         apply(&target.table, changes, self.txn, &mut self.references, self.viewer).map(|_| count)
     }
 
@@ -254,7 +259,9 @@ impl<'a> Writing<'a> {
     /// Applies and checks the foreign keys, and fires the AFTER triggers.
     #[inline]
     pub fn finish(&mut self) -> Result<()> {
-        if self.is_interleaved() || !self.references.is_empty() { self.settle() } else { Ok(()) }
+        if self.is_interleaved() || !self.references.is_empty() { self.settle()?; }
+self.counter.flush();
+Ok(())
     }
 
     fn settle(&mut self) -> Result<()> {

@@ -16,6 +16,8 @@ use super::store::Store;
 use super::subquery::Memos;
 use super::{Boxed, Clock, Operator, Outer, Spill};
 use crate::algebra::Node;
+use crate::cache::usage::Ledger;
+use crate::settings::inputs::Inputs;
 use crate::catalog::Caller;
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
@@ -53,6 +55,7 @@ pub struct Context<'a> {
     /// The variables of the innermost [special form](super::forms).
     pub(super) bindings: RefCell<Vec<Value>>,
     pub(super) variables: Option<&'a Variables>,
+    pub(super) ledger: Option<&'a Ledger>,
     /// For the statements of routines.
     pub(super) functions: Option<&'a Registry>,
     trigger_depth: u16,
@@ -92,6 +95,7 @@ impl<'a> Context<'a> {
             memos: RefCell::default(),
             bindings: RefCell::default(),
             variables: None,
+            ledger: None,
             functions: None,
             trigger_depth: 0,
             is_worker: false,
@@ -113,6 +117,14 @@ impl<'a> Context<'a> {
     #[must_use]
     pub(crate) fn with_variables(mut self, variables: Option<&'a Variables>) -> Self {
         self.variables = variables;
+        self.ledger = variables.and_then(Variables::inputs).map(Inputs::ledger);
+        self
+    }
+
+    /// Counts the scans of a context that has no session.
+    #[must_use]
+    pub(crate) fn with_ledger(mut self, ledger: Option<&'a Ledger>) -> Self {
+        self.ledger = ledger;
         self
     }
 

@@ -15,6 +15,7 @@ use super::batch::Batch;
 use super::bytecode::Predicate;
 use super::evaluate::{Env, Tuple};
 use super::sieve::{Sieve, may_precede};
+use super::usage::ScanCounter;
 use super::{Boxed, Context, Operator, Outer};
 use engine_storage::Packed;
 
@@ -32,6 +33,7 @@ pub(super) struct LookupJoin<'a> {
     /// Whether left rows without a partner are returned.
     gives_lone: bool,
     left_width: usize,
+    counter: ScanCounter<'a>,
 }
 
 /// Whether a lateral join only looks up rows. A profile counts the rows of the right side, which has no operator here.
@@ -95,6 +97,7 @@ impl<'a> LookupJoin<'a> {
             row_key,
             gives_lone: join.kind == JoinKind::Left,
             left_width: width,
+counter: ScanCounter::new(ctx, right),
         }
     }
 
@@ -121,7 +124,7 @@ impl<'a> LookupJoin<'a> {
     }
 
     /// Joins left rows with their partners, or with NULLs. Tells for each row whether it has a partner.
-    fn look_up(&self, left: Batch) -> Result<(Batch, Vec<bool>), Failure> {
+    fn look_up(&mut self, left: Batch) -> Result<(Batch, Vec<bool>), Failure> {
         let (table, (keys, positions)) = (&self.right.table, self.keys(&left));
         let mut rows = left.select(self.columns.iter().copied());
         let (mut found, mut failure) = (vec![false; rows.len()], None);
@@ -129,6 +132,7 @@ impl<'a> LookupJoin<'a> {
         self.ctx.txn()?.read_all(&keys, self.ctx.read(), &mut |number, (key, value)| {
             found[positions[number]] = true;
             bytes += value.len();
+            self.counter.read += 1;
             let row = rows.row_mut(positions[number]);
             let decoded = self.decoder.decode(value, row).and_then(|()| match self.row_key {
                 Some(slot) => table.parse_row_key(key).map(|key| row[slot] = key.to_value()),
@@ -138,6 +142,7 @@ impl<'a> LookupJoin<'a> {
                 failure = Some(error);
             }
         })?;
+        self.counter.scans += rows.len();
         self.ctx.touch(bytes)?;
         failure.map_or(Ok((rows, found)), |error| Err(error.into()))
     }

@@ -60,6 +60,7 @@ mod spill;
 mod spool;
 mod store;
 mod subquery;
+mod usage;
 mod watch;
 mod window;
 

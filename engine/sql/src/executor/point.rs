@@ -3,6 +3,7 @@
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
 use super::scan::Scan;
+use super::usage::ScanCounter;
 use super::{Context, Operator, Outer};
 use crate::algebra::{self, Node};
 use crate::error::Failure;
@@ -20,6 +21,7 @@ pub(super) struct Point<'a> {
     value: Vec<u8>,
     /// The length of the table's part of the key.
     prefix: usize,
+    counter: ScanCounter<'a>,
 }
 
 /// Whether a plan reads one row by its primary key.
@@ -60,7 +62,7 @@ impl<'a> Point<'a> {
         // Enough for most keys and rows.
         let (mut key, value) = (Vec::with_capacity(32), Vec::with_capacity(64));
         plan.table.prefix_into(&mut key, None);
-        Self { ctx, plan, is_done: false, general: None, prefix: key.len(), key, value }
+        Self { ctx, plan, is_done: false, general: None, prefix: key.len(), key, value, counter: ScanCounter::new(ctx, plan) }
     }
 
     /// Returns false if no row can have the key.
@@ -91,10 +93,12 @@ impl Operator for Point<'_> {
         let Ok(can_exist) = self.encode_key(env) else {
             return self.general.insert(Box::new(Scan::new(self.ctx, self.plan)?)).next(outer, want);
         };
+        self.counter.scans += 1;
         self.ctx.step(1)?;
         if !can_exist || !self.ctx.txn()?.read_to(&mut self.value, &self.key, self.ctx.read())? {
             return Ok(None);
         }
+        self.counter.read += 1;
         self.ctx.touch_row(self.value.len())?;
         let mut batch = Batch::nulls(columns.len(), 1);
         let row = batch.row_mut(0);

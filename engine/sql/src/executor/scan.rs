@@ -13,6 +13,7 @@ use super::evaluate::{Env, Tuple};
 use super::hash_join::Table;
 use super::screen::Screen;
 use super::sieve::{ColumnSieve, Sieve, may_precede};
+use super::usage::ScanCounter;
 use super::{Context, Operator, Outer};
 use crate::algebra;
 use crate::error::{Error, Failure, SqlState};
@@ -51,6 +52,7 @@ pub(super) struct Scan<'a> {
     /// After so many of them, the scan becomes a [`long`] one.
     long_from: usize,
     buffer: Option<Box<Buffer<'a>>>,
+    counter: ScanCounter<'a>,
 }
 
 enum Source {
@@ -99,6 +101,7 @@ impl<'a> Scan<'a> {
             looked: 0,
             long_from: ctx.compiles_from(),
             buffer: None,
+counter: ScanCounter::new(ctx, scan),
         })
     }
 
@@ -233,6 +236,7 @@ impl<'a> Scan<'a> {
         })?;
         result?;
         self.looked += looked;
+        self.counter.read += looked;
         self.ctx.step(looked)?;
         if flow.is_break() {
             self.cursor = Some(cursor);
@@ -248,6 +252,7 @@ impl<'a> Scan<'a> {
             Place::Key(key) => {
                 self.ctx.step(1)?;
                 if let Some(value) = self.txn.read(&key, self.ctx.read())? {
+self.counter.read += 1;
                     self.add(&key, &value, batch, env)?;
                 }
             }
@@ -349,7 +354,10 @@ impl Operator for Scan<'_> {
 
     fn divide(&mut self, outer: Option<&Outer<'_>>, _: &mut Vec<Arc<Table>>) -> Result<Option<KeyRange>, Failure> {
         let places = self.way.places(&self.plan.access.ranges, Env::new(self.ctx, outer))?;
-        Ok(if let [Place::Range(range)] = &places[..] { Some(range.clone()) } else { None })
+        let [Place::Range(range)] = &places[..] else { return Ok(None) };
+        // All parts together are one scan.
+        self.counter.scans += 1;
+        Ok(Some(range.clone()))
     }
 
     fn confine(&mut self, keys: &KeyRange, _: &[Arc<Table>]) {
@@ -376,6 +384,7 @@ impl Operator for Scan<'_> {
                 places.reverse();
             }
             self.places = Some(places);
+self.counter.scans += 1;
         }
         if !self.is_within_range() && self.places.as_ref().is_some_and(Vec::is_empty) {
             return Ok(None);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use engine_base::disk;
 
 use super::Registry;
+use crate::cache::usage::Ledger;
 use crate::settings::allowance::Deadline;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Dialect;
@@ -35,6 +36,10 @@ impl<'a> Environment<'a> {
     pub(crate) fn deadline(&self) -> Option<Deadline> {
         let timeout_ms = Some(self.options.settings.timeout).filter(|&ms| ms < u64::MAX)?;
         Some(Deadline::new(self.clock?, timeout_ms, self.variables?.meter()?))
+    }
+
+    pub(crate) fn ledger(&self) -> Option<&'a Ledger> {
+        Some(self.variables?.inputs()?.ledger())
     }
 
     pub(crate) fn dialect(&self) -> Dialect {

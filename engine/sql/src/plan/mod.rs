@@ -92,6 +92,8 @@ impl Plan {
         let functions = &environment.functions.with_interpreter(new_interpreter);
         let environment = Environment { functions, ..environment };
         let catalog = Catalog::of_session(txn, environment.variables);
+        // Here, because no new table gets counts without a new plan.
+        catalog.prune_usage()?;
         let variables = environment.variables();
         let binder = Binder::within(&catalog, environment, params).with_variables(&variables).with_locals(locals);
         let facts = Facts::within(&catalog, environment);

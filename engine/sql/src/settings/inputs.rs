@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock};
 use sha2::{Digest, Sha256};
 
 use crate::cache::QueryCaches;
+use crate::cache::usage::{Ledger, StatementEnd};
 use crate::error::notice::Notice;
 use crate::error::{Error, Failure, SqlState};
 use crate::names::SessionId;
@@ -69,6 +70,7 @@ pub struct Inputs {
     transaction_id: AtomicI64,
     /// Those of the node or the database.
     pub caches: Arc<QueryCaches>,
+    ledger: OnceLock<Ledger>,
     /// See [`Inputs::take_was_asked`].
     was_asked: AtomicBool,
     /// Whether the advisor has counted the statement, which may run again.
@@ -151,6 +153,7 @@ impl Inputs {
             last_commit: 0.into(),
             transaction_id: 0.into(),
             caches: Arc::default(),
+            ledger: OnceLock::new(),
             was_asked: false.into(),
             is_counted: false.into(),
             automatic_limit: OnceLock::new(),
@@ -210,6 +213,7 @@ impl Inputs {
 
     /// The statement runs again.
     pub fn rewind(&self) {
+        self.ledger().rewind();
         self.meter.rewind();
         self.rewind_effects();
         if self.has_drawn.load(Relaxed) {
@@ -275,6 +279,18 @@ impl Inputs {
     pub(crate) fn facts(&self) -> Result<Option<Arc<Facts>>, Error> {
         self.has_facts.store(true, Relaxed);
         self.monitored().map(Monitored::facts).transpose()
+    }
+
+    /// It is made at its first use, because the host sets `caches` after [`Inputs::new`].
+    #[inline]
+    pub(crate) fn ledger(&self) -> &Ledger {
+        self.ledger.get_or_init(|| Ledger::new(&self.caches.usage))
+    }
+
+    /// Lets a statement count in the statistics views. `is_in_transaction` is the state after it.
+    #[doc(hidden)]
+    pub fn end_statement(&self, end: StatementEnd, is_in_transaction: bool) {
+        self.ledger().end_statement(end, is_in_transaction);
     }
 
     /// Notes that the session has committed writes.

@@ -55,7 +55,7 @@ pub(super) fn rows(reader: Reader<'_>, view: &str) -> Result<Vec<Known>> {
 }
 
 /// `None` without a monitor, and for a listing that serves only to find the types of a stored text.
-fn facts(reader: Reader<'_>) -> Result<Option<Arc<Facts>>> {
+pub(super) fn facts(reader: Reader<'_>) -> Result<Option<Arc<Facts>>> {
     match reader.caller.inputs() {
         Ok(inputs) if !reader.roles.is_empty() => Ok(inputs.facts()?),
         _ => Ok(None),
@@ -135,6 +135,6 @@ fn member(member: &MemberFacts) -> Known {
     }
 }
 
-fn number(number: u64) -> Value {
+pub(super) fn number(number: u64) -> Value {
     Value::Integer(number as i64)
 }

@@ -8,7 +8,7 @@ use crate::cache::workload::{Advice, index_target};
 use crate::schema::Privilege;
 
 /// `None` without a session, and for a listing that serves only to find the types of a stored text.
-fn caches(reader: Reader<'_>) -> Option<&QueryCaches> {
+pub(super) fn caches(reader: Reader<'_>) -> Option<&QueryCaches> {
     reader.caller.inputs().ok().filter(|_| !reader.roles.is_empty()).map(|inputs| &*inputs.caches)
 }
 

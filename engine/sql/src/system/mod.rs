@@ -45,6 +45,7 @@ mod tables;
 mod texts;
 pub(crate) mod triggers;
 pub(crate) mod types;
+mod usage;
 
 use crate::catalog::{Caller, Catalog};
 use crate::error::Failure;
@@ -177,6 +178,9 @@ impl SystemTable {
             "pg_stat_activity" | "pg_stat_statements" | "orrery_node" | "orrery_members" => {
                 activity::rows(reader, self.name)?
             }
+            "pg_stat_database" => usage::database(reader)?,
+            "pg_stat_user_indexes" => usage::indexes(reader),
+            "pg_stat_user_tables" => usage::tables(reader),
             "pg_tables" => relations::tables(listing),
             "pg_trigger" => triggers::rows(listing),
             "pg_type" => types::rows(reader)?,

@@ -215,6 +215,7 @@ impl<'a> Scan<'a> {
         })?;
         self.cursor = flow.is_break().then_some(cursor);
         self.looked += looked;
+        self.counter.read += looked;
         self.ctx.touch_rows(looked, bytes)?;
         self.ctx.step(looked)
     }
