@@ -32,6 +32,10 @@ const FORMAT: Format = Format { what: "a role or the properties of an object", n
 pub const EVERYBODY: u32 = u32::MAX;
 /// Stands for the grantee of the privileges that were revoked from the owner.
 pub const WITHHELD: u32 = u32::MAX - 1;
+/// The predefined role whose members see the statements of all users. Only its memberships are stored. A role of the same name
+/// that an earlier release has stored hides it.
+pub(crate) const MONITOR: u32 = u32::MAX - 2;
+const MONITOR_NAME: &str = "pg_monitor";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Properties {
@@ -80,11 +84,24 @@ impl Role {
         Self { name: SUPERUSER.into(), ..Self::default() }
     }
 
+    fn monitor() -> Self {
+        Self { id: MONITOR, name: MONITOR_NAME.into(), attributes: ["inherit".into()].into(), ..Self::default() }
+    }
+
+    pub(crate) fn check_not_predefined(&self) -> Result<()> {
+        if self.id == MONITOR {
+            let error = Error::unsupported(format!("a change of the predefined role {MONITOR_NAME}"));
+            return Err(error.with_hint("GRANT it to a role of your own").into());
+        }
+        Ok(())
+    }
+
     pub fn has(&self, attribute: &str) -> bool {
         self.id == 0 || self.attributes.contains(attribute)
     }
 
     pub fn put(&self, txn: &mut dyn Transaction) -> Result<()> {
+        self.check_not_predefined()?;
         if self.is_dropped {
             let message = format!("the role {:?} has been dropped", self.name);
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).with_hint("connect again").into());
@@ -161,6 +178,9 @@ impl Catalog<'_> {
             roles.push(FORMAT.deserialize(&bytes)?);
             self.remember(key, Some(bytes));
         }
+        if roles.iter().all(|role| role.name != MONITOR_NAME) {
+            roles.push(Role::monitor());
+        }
         Ok(roles)
     }
 
@@ -169,7 +189,7 @@ impl Catalog<'_> {
         if matches!(name, SUPERUSER | "postgres" | "") {
             Ok(Some(Role::built_in()))
         } else {
-            self.fetch(Role::key(name))
+            Ok(self.fetch(Role::key(name))?.or_else(|| (name == MONITOR_NAME).then(Role::monitor)))
         }
     }
 

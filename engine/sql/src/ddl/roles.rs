@@ -2,7 +2,7 @@
 
 use super::manage::Owned;
 use super::{Change, Result};
-use crate::catalog::{Caller, EVERYBODY, Object, Role, WITHHELD, next_table};
+use crate::catalog::{Caller, EVERYBODY, MONITOR, Object, Role, WITHHELD, next_table};
 use crate::error::{Error, SqlState};
 use crate::schema::Privilege;
 use crate::syntax::ast::{Grant, ObjectKind, Setting};
@@ -34,7 +34,9 @@ impl Change<'_> {
     /// A role that a statement changes.
     fn stored_role(&self, name: &str) -> Result<Role> {
         self.session().require_superuser("a change of a role")?;
-        Ok(Some(self.role(name)?)
+        let role = self.role(name)?;
+        role.check_not_predefined()?;
+        Ok(Some(role)
             .filter(|role| role.id != 0)
             .ok_or_else(|| Error::unsupported("a change of the built-in superuser"))?)
     }
@@ -42,7 +44,7 @@ impl Change<'_> {
     /// The number of a role that an object will refer to. Writing the role makes a concurrent DROP ROLE conflict.
     pub(super) fn keep_role(&mut self, name: &str) -> Result<u32> {
         let role = self.role(name)?;
-        if role.id != 0 {
+        if !matches!(role.id, 0 | MONITOR) {
             role.put(self.txn)?;
         }
         Ok(role.id)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::references::Reference;
 use super::{Item, Kind, Known, Listing, OWNER, Reader, Result, array, defaults, oid};
-use crate::catalog::{Catalog, EVERYBODY, Role, WITHHELD};
+use crate::catalog::{Catalog, EVERYBODY, MONITOR, Role, WITHHELD};
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::Privilege;
 use crate::types::Value;
@@ -16,11 +16,12 @@ const DATABASE_OWNER: (i64, &str) = (6_171, "pg_database_owner");
 /// In the order of [`Privilege`].
 const LETTERS: [char; 10] = ['a', 'r', 'w', 'd', 'D', 'x', 't', 'X', 'U', 'C'];
 
-/// PUBLIC has 0.
+/// PUBLIC has 0, and `pg_monitor` the same OID as in PostgreSQL.
 pub(crate) fn role_oid(id: u32) -> i64 {
     match id {
         0 => OWNER,
         EVERYBODY => 0,
+        MONITOR => 3_373,
         id => oid(id),
     }
 }
@@ -155,6 +156,7 @@ fn roles(
     let stored = listing
         .roles
         .iter()
+        .filter(|role| listing.is_postgres || role.id != MONITOR)
         .map(|role| Ok(row((role_oid(role.id), &role.name), password(role)?, &|word| role.has(word))));
     stored.chain(listing.is_postgres.then(|| Ok(row(DATABASE_OWNER, Value::Null, &|word| word == "inherit")))).collect()
 }

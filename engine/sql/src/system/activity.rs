@@ -1,6 +1,6 @@
 //! The views of the server's [`Facts`]: `pg_stat_activity`, `pg_stat_statements`, `orrery_node` and `orrery_members`.
 //!
-//! As in PostgreSQL, a user sees what others do only with the privileges of their roles.
+//! As in PostgreSQL, a user sees what others do only with the privileges of their roles, or of `pg_monitor`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::access::role_oid;
 use super::{DATABASE, Known, Reader, Result, globals};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, MONITOR};
 use crate::settings::monitor::{Activity, Facts, MemberFacts, NodeFacts, State, StatementTotals, WaitEvent, pid};
 use crate::syntax::redact::redact_passwords;
 use crate::types::special::Inet;
@@ -29,6 +29,10 @@ impl Reach {
     pub fn of(catalog: &Catalog<'_>) -> Result<Self> {
         let user = catalog.user()?;
         Ok(if user.has("superuser") { Self::Superuser } else { Self::Roles(catalog.groups(&user, true)?) })
+    }
+
+    pub fn may_watch(&self, role: u32) -> bool {
+        self.includes(role) || self.includes(MONITOR)
     }
 
     pub fn includes(&self, role: u32) -> bool {
@@ -68,7 +72,7 @@ fn activity(reader: Reader<'_>, session: &Activity, reach: &Reach) -> Known {
         datid: 1, datname: DATABASE, pid: i64::from(pid(session.client)), usesysid: role,
         usename: reader.role_name(role), application_name: &*session.application,
     };
-    if !reach.includes(session.role) {
+    if !reach.may_watch(session.role) {
         return row! { public; query: HIDDEN };
     }
     let state = match session.state {
@@ -105,7 +109,7 @@ fn time(since_1970: Duration) -> TimestampTz {
 }
 
 fn statement(totals: &StatementTotals, reach: &Reach) -> Known {
-    let is_shown = reach.includes(totals.role);
+    let is_shown = reach.may_watch(totals.role);
     let (calls, milliseconds) = (totals.calls as f64, |time: Duration| time.as_nanos() as f64 / 1e6);
     let mean = milliseconds(totals.total) / calls;
     let variance = totals.squares * 1e6 / calls - mean * mean;

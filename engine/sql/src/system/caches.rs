@@ -18,7 +18,7 @@ pub(super) fn index_advice(reader: Reader<'_>) -> Result<Vec<Known>> {
     let catalog = reader.caller.catalog()?;
     let (user, reach) = (catalog.user()?, Reach::of(&catalog)?);
     let mut rows = Vec::new();
-    for advice in caches.workload.advice(catalog.txn(), |role| reach.includes(role))? {
+    for advice in caches.workload.advice(catalog.txn(), |role| reach.may_watch(role))? {
         let Advice { table, columns, scans, cost_without, cost_with, .. } = &advice;
         if catalog.permits(&user, Privilege::Select, table.id)? {
             rows.push(row! {
