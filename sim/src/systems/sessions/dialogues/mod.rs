@@ -22,6 +22,7 @@ mod rows;
 mod schemas;
 mod session;
 mod startup;
+mod usage;
 mod values;
 mod versions;
 mod writes;
@@ -63,6 +64,7 @@ pub enum Topic {
     Past,
     Caches,
     Defaults,
+    Usage,
 }
 
 impl Topic {
@@ -91,6 +93,7 @@ impl Topic {
         (Self::Schemas, 4),
         (Self::Startup, 3),
         (Self::Transactions, 11),
+        (Self::Usage, 2),
         (Self::Values, 4),
         (Self::Versions, 12),
         (Self::Waits, 10),
@@ -120,6 +123,7 @@ impl Topic {
             Self::Schemas => "schemas",
             Self::Startup => "startup",
             Self::Transactions => "transactions",
+            Self::Usage => "usage",
             Self::Values => "values",
             Self::Algebra => "algebra",
             Self::Races => "races",
@@ -153,6 +157,7 @@ impl Topic {
             Self::Schemas => schemas::hold,
             Self::Startup => startup::hold,
             Self::Transactions => |scene, steps| session::hold(scene, steps, None),
+            Self::Usage => usage::hold,
             Self::Values => values::hold,
             Self::Algebra => |scene, steps| algebra::hold(scene, steps, algebra::Focus::Trees),
             Self::Races => races::hold,

@@ -1,4 +1,4 @@
-//! Monitoring: sessions of three users work, look at `pg_stat_activity` and `pg_stat_statements`, and signal each other.
+//! Monitoring: sessions of four users work, look at `pg_stat_activity` and `pg_stat_statements`, and signal each other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,6 +23,8 @@ enum User {
     /// It is a member of the clerk's role.
     Manager,
     Clerk,
+    /// It is a member of `pg_monitor`.
+    Agent,
 }
 
 impl User {
@@ -31,12 +33,13 @@ impl User {
             Self::Superuser => "orrery".into(),
             Self::Manager => format!("manager{id}"),
             Self::Clerk => format!("clerk{id}"),
+Self::Agent => format!("agent{id}"),
         }
     }
 
     /// Whether it may watch and signal the sessions of another user.
     fn reaches(self, other: Self) -> bool {
-        self <= other
+        self == other || matches!((self, other), (Self::Superuser, _) | (Self::Manager, Self::Clerk))
     }
 }
 
@@ -61,7 +64,7 @@ impl Session {
     /// Its row of [`ACTIVITY`], as `viewer` sees it.
     fn row(&self, viewer: &Self, id: u32) -> Said {
         let (state, query) = match self.status {
-            _ if !viewer.user.reaches(self.user) => ("-", "<insufficient privilege>"),
+            _ if viewer.user != User::Agent && !viewer.user.reaches(self.user) => ("-", "<insufficient privilege>"),
             _ if viewer.pid == self.pid => ("active", ACTIVITY),
             Status::Idle => ("idle", &*self.query),
             Status::Open => ("idle in transaction", &*self.query),
@@ -95,7 +98,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     scene.start_node();
     let (id, monitor) = (scene.id, Monitor::new(Arc::new(Silent)));
     let mut owner = scene.connect(&[])?;
-    owner.set_up(&format!("CREATE USER clerk{id}; CREATE USER manager{id} IN ROLE clerk{id}"))?;
+    owner.set_up(&format!("CREATE USER clerk{id}; CREATE USER manager{id} IN ROLE clerk{id}; CREATE USER agent{id} IN ROLE pg_monitor"))?;
     let mut sessions: Vec<Session> = Vec::new();
     // The calls and rows of `SERIES`.
     let mut totals: BTreeMap<User, (usize, usize)> = BTreeMap::new();
@@ -144,7 +147,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 }
 
 fn connect(scene: &mut Scene, monitor: &Monitor) -> Result<Session, Wrong> {
-    let user = scene.choose(&[User::Superuser, User::Manager, User::Clerk]);
+    let user = scene.choose(&[User::Superuser, User::Manager, User::Clerk, User::Agent]);
     let mut client = scene.dial().monitored(monitor);
     client.greet(&startup(0, &[("user", &user.name(scene.id))]), &[Said::Ready(Status::Idle)])?;
     Ok(Session { client, pid: scene.clients, user, status: Status::Idle, query: String::new() })
