@@ -227,8 +227,12 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     async fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
         let released = self.cluster.as_mut().map(|cluster| cluster.handover.release(self.node.raft()));
         released.into_iter().flatten().try_for_each(|call| self.submit(call))?;
+        let sync_start = self.runtime.now();
         let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
         self.observer.wait_for_disk().await;
+        if self.ready.persisted.is_some() {
+            self.turns.note_sync(self.runtime.now().saturating_sub(sync_start));
+        }
         if let Some(cluster) = &mut self.cluster {
             cluster.send(self.node.take_signals(), &self.ready.messages)?;
             self.orders.end_turn(&self.node, cluster);

@@ -91,6 +91,8 @@ mod system;
 pub mod types;
 
 #[doc(hidden)]
+pub use cache::usage::StatementEnd;
+#[doc(hidden)]
 pub use cache::{ClockCache, QueryCaches};
 #[doc(hidden)]
 pub use catalog::{Account, Verifier};
@@ -118,8 +120,6 @@ pub use session::prepared::Prepared;
 pub use session::{SessionState, Step};
 pub use settings::inbox::{Delivery, Inbox, Notification};
 pub use settings::{Locking, Options, Reported, ServerSetting, ServerSettings, SessionDefault, Variables};
-#[doc(hidden)]
-pub use cache::usage::StatementEnd;
 #[doc(hidden)]
 pub use settings::{inbox::Subscription, learned::Learned, signals::Signals};
 #[doc(hidden)]

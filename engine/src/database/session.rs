@@ -17,7 +17,8 @@ use crate::sql::inputs::Inputs;
 use crate::sql::locking::{Locker, Next};
 use crate::sql::types::Value;
 use crate::sql::{
-    self, AsOf, Error, Failure, Kind, Locking, Output, Prepared, SessionState, SqlState, StatementEnd, Step, Variables, catch_panic,
+    self, AsOf, Error, Failure, Kind, Locking, Output, Prepared, SessionState, SqlState, StatementEnd, Step, Variables,
+    catch_panic,
 };
 use crate::storage::Storage;
 

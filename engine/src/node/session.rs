@@ -14,7 +14,9 @@ use crate::disk::Disk;
 use crate::mvcc::Time;
 use crate::plugin::Plugins;
 use crate::sql::locking::Locker;
-use crate::sql::{self, Description, Notice, Prepared, Reported, SessionState, SqlState, StatementEnd, Variables, types::Value};
+use crate::sql::{
+    self, Description, Notice, Prepared, Reported, SessionState, SqlState, StatementEnd, Variables, types::Value,
+};
 use crate::storage::Storage;
 
 pub(super) struct Session {

@@ -70,6 +70,13 @@ pub async fn send_if_plain(socket: &mut Socket, hub: &Hub, allows_stale: bool) -
 /// Sends a backup of the hub's node.
 pub async fn send(socket: &mut Socket, hub: &Hub, allows_stale: bool) -> io::Result<()> {
     tracing::info!("an operator takes a backup");
+    let last = send_parts(socket, hub, allows_stale).await;
+    hub.observation.count_backup(matches!(last, Ok(Piece::End)));
+    in_time(&hub.runtime, frame::write(socket, &last?)).await
+}
+
+/// Returns the record that ends the backup.
+async fn send_parts(socket: &mut Socket, hub: &Hub, allows_stale: bool) -> io::Result<Piece> {
     let mut backup = None;
     let mut worked = Duration::ZERO;
     let last = loop {
@@ -96,7 +103,7 @@ pub async fn send(socket: &mut Socket, hub: &Hub, allows_stale: bool) -> io::Res
             Err(error) => break Piece::Failed(reason(&error)),
         }
     };
-    in_time(&hub.runtime, frame::write(socket, &last)).await
+    Ok(last)
 }
 
 /// The next bytes of a backup; `None` at its end.

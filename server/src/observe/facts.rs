@@ -16,13 +16,20 @@ pub(crate) struct Figures {
     /// `None` if the store has no pages.
     pub pool: Option<PoolUse>,
     pub turns: Histogram,
+    pub syncs: Histogram,
 }
 
 impl Figures {
     pub fn of<D: Disk>(node: &HostNode<D>, status: Status, turns: &Turns) -> Self {
         let store = node.machine().store();
         let pool = if let AnyStorage::BTree(tree) = store.storage() { Some(tree.pool_use()) } else { None };
-        Self { node: status, store: store.storage().status(), pool, turns: turns.cpu_seconds.clone() }
+        Self {
+            node: status,
+            store: store.storage().status(),
+            pool,
+            turns: turns.cpu_seconds.clone(),
+            syncs: turns.sync_seconds.clone(),
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use prometheus_client::registry::Registry;
 use rustix::time::{ClockId, clock_gettime};
 
 use super::Figures;
+use super::backups::Backups;
 use crate::cluster::Status;
 
 /// In seconds: from a lookup in memory to a long wait for a lock.
@@ -43,6 +44,7 @@ pub(super) struct Counters {
     /// The members of `durations`, so that a statement need not look its own up.
     by_category: [(Category, Histogram); 4],
     errors: ByLabel<Counter>,
+    pub backups: Backups,
     deadlocks: Counter,
     serialization_failures: Counter,
     commits: Counter,
@@ -59,6 +61,7 @@ impl Counters {
                 .map(|(category, name)| (category, durations.get_or_create_owned(&[("category", name)]))),
             durations,
             errors: Family::default(),
+            backups: Backups::default(),
             deadlocks: Counter::default(),
             serialization_failures: Counter::default(),
             commits: Counter::default(),
@@ -92,6 +95,7 @@ impl Counters {
         let help = "The time from the start of a statement to its end";
         registry.register("statement_duration_seconds", help, self.durations.clone());
         registry.register("errors", "Errors of sessions, by the class of their SQLSTATE", self.errors.clone());
+        self.backups.register(registry);
         for (name, help, counter) in [
             ("deadlocks", "Statements that failed with 40P01", &self.deadlocks),
             ("serialization_failures", "Statements that failed with 40001", &self.serialization_failures),
@@ -123,6 +127,8 @@ pub(super) fn text(counters: &Counters, sessions: &[Activity], figures: Option<&
         register_node(registry, &figures.node);
         register_store(registry, figures);
         registry.register("turn_cpu_seconds", "The CPU time of each turn of the node's thread", figures.turns.clone());
+        let help = "The time to write, sync and apply each batch of log entries";
+        registry.register("sync_duration_seconds", help, figures.syncs.clone());
     }
     let mut text = String::new();
     encode(&mut text, &all).expect("the text grows");

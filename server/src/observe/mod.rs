@@ -4,6 +4,7 @@
 //! event: the [`Endpoint`] asks for it when somebody fetches the metrics.
 
 mod audit;
+mod backups;
 mod endpoint;
 mod facts;
 mod log;

@@ -9,6 +9,7 @@ use super::metrics::BUCKETS;
 
 pub(crate) struct Turns {
     pub(super) cpu_seconds: Histogram,
+    pub(super) sync_seconds: Histogram,
     /// Reading the clock is a system call, so a server without metrics does not.
     is_on: bool,
     /// The CPU time of the thread at the end of the last turn.
@@ -17,7 +18,12 @@ pub(crate) struct Turns {
 
 impl Turns {
     pub fn new(is_on: bool) -> Self {
-        Self { cpu_seconds: Histogram::new(BUCKETS), is_on, last: None }
+        Self { cpu_seconds: Histogram::new(BUCKETS), sync_seconds: Histogram::new(BUCKETS), is_on, last: None }
+    }
+
+    /// Takes the time that a turn has needed to make new log entries durable.
+    pub fn note_sync(&self, time: Duration) {
+        self.sync_seconds.observe(time.as_secs_f64());
     }
 
     /// The connections share the node's thread, so what they have done since the last turn counts too.

@@ -127,7 +127,8 @@ impl Binder<'_> {
             };
             let columns: Vec<Output> = table.shape().map(output).collect();
             self.budget.grow_by_values(rows.len() * columns.len())?;
-            let node = self.with_measured_columns(table, Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 })?;
+            let node =
+                self.with_measured_columns(table, Node::Rows { rows: Arc::new(rows), width: columns.len() + 1 })?;
             let mut from = named(Query { node, columns }, called, alias)?;
             from.scope.columns.push(Named::table_oid(called, from.scope.columns.len()));
             return Ok(from);

@@ -73,7 +73,8 @@ impl Binder<'_> {
         let mut exprs: Vec<Expr> = (0..rows.width()).map(Expr::Column).collect();
         for scalar in MEASURED_COLUMNS {
             let function = Function::Catalog(scalar, self.listing()?);
-            let position = table.shape().position(|(name, _)| name == function.name()).expect("the view has the column");
+            let position =
+                table.shape().position(|(name, _)| name == function.name()).expect("the view has the column");
             exprs[position] = Expr::Call(function, vec![Expr::Column(0)]);
         }
         Ok(Node::Project { input: Box::new(rows), exprs })

@@ -243,7 +243,9 @@ impl Ledger {
 
     /// Forgets an uncommitted table, except in the other sessions that may still commit it.
     pub fn forget_rolled_back(&self, table: u32) {
-        self.usage.forget_in(table, |account| Arc::ptr_eq(account, &self.account) || !account.is_in_transaction.load(Relaxed));
+        self.usage.forget_in(table, |account| {
+            Arc::ptr_eq(account, &self.account) || !account.is_in_transaction.load(Relaxed)
+        });
     }
 
     /// The statement runs again.

@@ -64,7 +64,7 @@ pub(crate) use object::Object;
 pub use object::stored_table;
 pub use passwords::Account;
 pub(crate) use policies::Enforced;
-pub(crate) use privileges::{MONITOR, EVERYBODY, Properties, Role, WITHHELD, has_privileges};
+pub(crate) use privileges::{EVERYBODY, MONITOR, Properties, Role, WITHHELD, has_privileges};
 pub(crate) use progress::Progress;
 pub(crate) use referrers::Referent;
 pub(crate) use resolve::Mention;

@@ -5,9 +5,9 @@
 
 use super::create::push_column;
 use super::{Change, Result};
-use crate::cache::usage::{AccessPath, Counts};
 use crate::algebra::Node;
 use crate::binder::{self, Binder, Query};
+use crate::cache::usage::{AccessPath, Counts};
 use crate::catalog::{Object, View, put_table};
 use crate::dml::check_row;
 use crate::error::{Error, SqlState};

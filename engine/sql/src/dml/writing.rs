@@ -63,7 +63,7 @@ impl<'a> Writing<'a> {
             tables: Vec::new(),
             references: References::default(),
             queue: Queue::default(),
-counter: WriteCounter::new(environment.ledger()),
+            counter: WriteCounter::new(environment.ledger()),
         }
     }
 
@@ -259,9 +259,11 @@ counter: WriteCounter::new(environment.ledger()),
     /// Applies and checks the foreign keys, and fires the AFTER triggers.
     #[inline]
     pub fn finish(&mut self) -> Result<()> {
-        if self.is_interleaved() || !self.references.is_empty() { self.settle()?; }
-self.counter.flush();
-Ok(())
+        if self.is_interleaved() || !self.references.is_empty() {
+            self.settle()?;
+        }
+        self.counter.flush();
+        Ok(())
     }
 
     fn settle(&mut self) -> Result<()> {

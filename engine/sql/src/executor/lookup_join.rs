@@ -97,7 +97,7 @@ impl<'a> LookupJoin<'a> {
             row_key,
             gives_lone: join.kind == JoinKind::Left,
             left_width: width,
-counter: ScanCounter::new(ctx, right),
+            counter: ScanCounter::new(ctx, right),
         }
     }
 

@@ -62,7 +62,16 @@ impl<'a> Point<'a> {
         // Enough for most keys and rows.
         let (mut key, value) = (Vec::with_capacity(32), Vec::with_capacity(64));
         plan.table.prefix_into(&mut key, None);
-        Self { ctx, plan, is_done: false, general: None, prefix: key.len(), key, value, counter: ScanCounter::new(ctx, plan) }
+        Self {
+            ctx,
+            plan,
+            is_done: false,
+            general: None,
+            prefix: key.len(),
+            key,
+            value,
+            counter: ScanCounter::new(ctx, plan),
+        }
     }
 
     /// Returns false if no row can have the key.

@@ -101,7 +101,7 @@ impl<'a> Scan<'a> {
             looked: 0,
             long_from: ctx.compiles_from(),
             buffer: None,
-counter: ScanCounter::new(ctx, scan),
+            counter: ScanCounter::new(ctx, scan),
         })
     }
 
@@ -252,7 +252,7 @@ counter: ScanCounter::new(ctx, scan),
             Place::Key(key) => {
                 self.ctx.step(1)?;
                 if let Some(value) = self.txn.read(&key, self.ctx.read())? {
-self.counter.read += 1;
+                    self.counter.read += 1;
                     self.add(&key, &value, batch, env)?;
                 }
             }
@@ -384,7 +384,7 @@ impl Operator for Scan<'_> {
                 places.reverse();
             }
             self.places = Some(places);
-self.counter.scans += 1;
+            self.counter.scans += 1;
         }
         if !self.is_within_range() && self.places.as_ref().is_some_and(Vec::is_empty) {
             return Ok(None);

@@ -27,10 +27,15 @@ impl Drop for ScanCounter<'_> {
         let Scan { table, access, .. } = self.plan;
         let (path, fetches) = match (access.index, &access.ranges[..]) {
             (Some(index), _) => (AccessPath::of(&table.indexes[index]), !access.only),
-            (None, [KeyRange { prefix, low: Unbounded, high: Unbounded }]) if prefix.is_empty() => (AccessPath::Table, false),
+            (None, [KeyRange { prefix, low: Unbounded, high: Unbounded }]) if prefix.is_empty() => {
+                (AccessPath::Table, false)
+            }
             (None, _) => (AccessPath::PrimaryKey, true),
         };
         let (scans, read) = (self.scans as u64, self.read as u64);
-        ledger.add((table.id, path), Counts { scans, read, fetched: if fetches { read } else { 0 }, ..Counts::default() });
+        ledger.add(
+            (table.id, path),
+            Counts { scans, read, fetched: if fetches { read } else { 0 }, ..Counts::default() },
+        );
     }
 }

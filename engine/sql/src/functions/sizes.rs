@@ -16,7 +16,9 @@ const NAME_OR_OID: &[Argument] = &[Argument::Any];
 pub(super) static FUNCTIONS: &[Scalar] = &[
     // As at a login, every name means the only database. All of it is in one tablespace.
     Scalar::of_catalog("pg_database_size", NAME_OR_OID, Integer, |_, caller, _| Ok(sizes::of_database(caller)?.into())),
-    Scalar::of_catalog("pg_tablespace_size", NAME_OR_OID, Integer, |_, caller, _| Ok(sizes::of_database(caller)?.into())),
+    Scalar::of_catalog("pg_tablespace_size", NAME_OR_OID, Integer, |_, caller, _| {
+        Ok(sizes::of_database(caller)?.into())
+    }),
     Scalar::of_catalog("pg_relation_size", NAME_OR_OID, Integer, relation_size),
     Scalar::of_catalog("pg_relation_size", &[Argument::Any, Argument::TEXT], Integer, fork_size),
     Scalar::of_catalog("pg_table_size", NAME_OR_OID, Integer, relation_size),

@@ -33,7 +33,7 @@ impl User {
             Self::Superuser => "orrery".into(),
             Self::Manager => format!("manager{id}"),
             Self::Clerk => format!("clerk{id}"),
-Self::Agent => format!("agent{id}"),
+            Self::Agent => format!("agent{id}"),
         }
     }
 
@@ -98,7 +98,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     scene.start_node();
     let (id, monitor) = (scene.id, Monitor::new(Arc::new(Silent)));
     let mut owner = scene.connect(&[])?;
-    owner.set_up(&format!("CREATE USER clerk{id}; CREATE USER manager{id} IN ROLE clerk{id}; CREATE USER agent{id} IN ROLE pg_monitor"))?;
+    owner.set_up(&format!(
+        "CREATE USER clerk{id}; CREATE USER manager{id} IN ROLE clerk{id}; CREATE USER agent{id} IN ROLE pg_monitor"
+    ))?;
     let mut sessions: Vec<Session> = Vec::new();
     // The calls and rows of `SERIES`.
     let mut totals: BTreeMap<User, (usize, usize)> = BTreeMap::new();

@@ -60,7 +60,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     }
     let (worker, operator) = (scene.connect(ONE_THREAD)?, scene.connect(&[])?);
     let mut dialogue = Dialogue { scene, worker, operator, model: Model::default() };
-    dialogue.work(&format!("CREATE TABLE parent# (id int PRIMARY KEY); INSERT INTO parent# SELECT generate_series(0, {PARENTS} - 1)"))?;
+    dialogue.work(&format!(
+        "CREATE TABLE parent# (id int PRIMARY KEY); INSERT INTO parent# SELECT generate_series(0, {PARENTS} - 1)"
+    ))?;
     // The next table gets the same id, but must not get these counts.
     dialogue.work("BEGIN; CREATE TABLE used# AS SELECT 1 AS id; TABLE used#; ROLLBACK")?;
     dialogue.work(
@@ -144,7 +146,9 @@ impl Dialogue<'_> {
     fn insert(&mut self) -> Result<(), Wrong> {
         let (first, count) = (self.model.inserted, 1 + self.scene.below(6));
         let last = first + count - 1;
-        let sql = format!("INSERT INTO used# SELECT g, g % {PARENTS}, repeat('x', {TEXT_BYTES}) FROM generate_series({first}, {last}) g");
+        let sql = format!(
+            "INSERT INTO used# SELECT g, g % {PARENTS}, repeat('x', {TEXT_BYTES}) FROM generate_series({first}, {last}) g"
+        );
         self.model.inserted += count;
         if self.scene.one_in(4) {
             self.model.discarded += count;
@@ -172,7 +176,15 @@ impl Dialogue<'_> {
         self.expect(
             "SELECT seq_scan, seq_tup_read, idx_scan, idx_tup_fetch, n_tup_ins, n_tup_upd, n_tup_del \
              FROM pg_stat_user_tables WHERE relname = 'used#'",
-            [sequential.count, sequential.rows, by_key.count + by_index.count, by_key.rows + by_index.rows, inserted, updated, deleted],
+            [
+                sequential.count,
+                sequential.rows,
+                by_key.count + by_index.count,
+                by_key.rows + by_index.rows,
+                inserted,
+                updated,
+                deleted,
+            ],
         )?;
         self.expect(
             "SELECT idx_scan, idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'used#' ORDER BY indexrelname",
@@ -191,7 +203,8 @@ impl Dialogue<'_> {
         let is_on_node = self.scene.node.is_some();
         let kept = |written: usize| if is_on_node { written } else { rows.len() };
         let bytes = |versions: usize, text_bytes: usize| {
-            kept(versions) * (text_bytes + OVERHEAD.start())..=versions * text_bytes + (versions + deleted) * OVERHEAD.end()
+            kept(versions) * (text_bytes + OVERHEAD.start())
+                ..=versions * text_bytes + (versions + deleted) * OVERHEAD.end()
         };
         let versions = committed + updated + deleted;
         for (what, found, expected) in [
