@@ -12,6 +12,7 @@
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
 //!         probation                 how scans leave the others there
+//!         resident                  how the way to a hash bucket stays there
 //!         cleaner                   how dirty pages are written before they are replaced
 //!       file, read_ahead            the pages on disk
 //!       log, checkpoint             what happened to pages since a checkpoint
@@ -21,7 +22,8 @@
 //! leave the memory. [`pages`] tells how a crash leaves whole batches. When a store is opened, it repeats what the log says,
 //! and undoes the last batch if that was not complete.
 //!
-//! The store keeps to its limit of memory, apart from the pages that an operation works on, and the record of a batch.
+//! The store keeps to its limit of memory, apart from the [`resident`] pages, those that an operation works on, and the
+//! record of a batch.
 //! A batch has the store for itself. Readers share it, and wait for the disk side by side, see [`reader`].
 //!
 //! When the disk is full, a batch that needs space fails without consequences, and reads continue. After any other error the
@@ -50,6 +52,7 @@ mod ranges;
 mod read_ahead;
 mod reader;
 mod replacement;
+mod resident;
 mod sample;
 mod scan;
 mod search;
@@ -516,8 +519,10 @@ impl<D: Disk> Storage for BTree<D> {
         found.map(|(leaf, position)| self.block(&leaf, position, Access::Lookup)).transpose()
     }
 
+    /// A bucket begins on probation, like a leaf of ordered entries, because most are not needed again soon.
     fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
-        self.read(Access::Lookup, |reader| {
+        self.read(Access::Scan, |reader| {
+            reader.uses_resident_pages = true;
             let header = reader.pages().hash_header;
             hash::find(reader, header, prefix)
         })

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use super::page::{Kind, Lsn, Page, PageMap, PageNo};
 use super::probation::Probation;
 use super::replacement::{Policy, Replacement};
+use super::resident::Resident;
 
 /// Why a page is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,9 +19,10 @@ pub(super) enum Access {
 }
 
 impl Access {
-    /// How a page enters the pool. A scan comes back to branches and versions, so they count as looked up.
+    /// How a page enters the pool. A scan comes back to branches, directories and versions, so they count as looked up.
     pub fn to(self, page: &Page) -> Self {
-        let is_shared = page.is(Kind::Versions) || page.is(Kind::Node) && page.level() > 0;
+        let is_directory = page.is(Kind::HashHeader) || page.is(Kind::HashDirectory);
+        let is_shared = is_directory || page.is(Kind::Versions) || page.is(Kind::Node) && page.level() > 0;
         if is_shared { Self::Lookup } else { self }
     }
 }
@@ -60,6 +62,7 @@ pub(super) struct Pool {
     /// How many pages have come into the pool.
     admitted: u64,
     pub traffic: Traffic,
+    pub resident: Resident,
 }
 
 impl Pool {
@@ -71,6 +74,7 @@ impl Pool {
             probation: Probation::new(capacity),
             admitted: 0,
             traffic: Traffic::default(),
+            resident: Resident::default(),
         }
     }
 
@@ -128,6 +132,7 @@ impl Pool {
 
     /// Notes that a record has changed a page.
     pub fn mark_dirty(&mut self, number: PageNo, lsn: Lsn) {
+        self.resident.forget(number);
         let frame = self.frames.get_mut(&number).expect("a changed page is in the pool");
         frame.page.set_lsn(lsn);
         if frame.dirty.is_none() {

@@ -32,17 +32,42 @@ pub(super) struct Reader<'a, D: Disk> {
     held: Option<Exclusive<'a, Pages<D>>>,
     file: &'a DataFile<D::File>,
     access: Access,
+    /// Whether it looks for a hash bucket, see [`super::resident`].
+    pub uses_resident_pages: bool,
 }
 
 impl<'a, D: Disk> Reader<'a, D> {
     pub fn new(latch: &'a Latch<Pages<D>>, file: &'a DataFile<D::File>, access: Access) -> Self {
-        Self { latch, held: None, file, access }
+        Self { latch, held: None, file, access, uses_resident_pages: false }
     }
 
     /// Takes the latch, unless this reader has it.
     #[inline]
     pub fn pages(&mut self) -> &mut Pages<D> {
         self.held.get_or_insert_with(|| self.latch.write())
+    }
+
+    #[inline]
+    fn read_pooled(&mut self, number: PageNo) -> Result<Page, Error> {
+        let access = self.access;
+        let Pages { pool, is_watched, .. } = self.pages();
+        let known = if *is_watched { pool.peek(number) } else { pool.request(number, access) };
+        match known {
+            Some(page) => Ok(page.clone()),
+            None => self.load(number),
+        }
+    }
+
+    fn read_resident(&mut self, number: PageNo) -> Result<Page, Error> {
+        if let Some(page) = self.pages().pool.resident.get(number) {
+            return Ok(page.clone());
+        }
+        let page = self.read_pooled(number)?;
+        let Pages { pool, is_watched, .. } = self.pages();
+        if !*is_watched {
+            pool.resident.offer(number, &page);
+        }
+        Ok(page)
     }
 
     /// Reads a page that was not in the pool.
@@ -156,13 +181,7 @@ impl<'a, D: Disk> Reader<'a, D> {
 impl<D: Disk> Search for Reader<'_, D> {
     #[inline]
     fn read(&mut self, number: PageNo) -> Result<Page, Error> {
-        let access = self.access;
-        let Pages { pool, is_watched, .. } = self.pages();
-        let known = if *is_watched { pool.peek(number) } else { pool.request(number, access) };
-        match known {
-            Some(page) => Ok(page.clone()),
-            None => self.load(number),
-        }
+        if self.uses_resident_pages { self.read_resident(number) } else { self.read_pooled(number) }
     }
 
     fn page_size(&self) -> usize {

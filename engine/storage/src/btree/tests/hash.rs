@@ -152,6 +152,28 @@ fn a_lookup_reads_one_page() {
 }
 
 #[test]
+fn a_lookup_reads_fewer_pages_than_one_in_the_tree() {
+    let disk = MemDisk::new();
+    let mut store = open(&disk, ROOMY).unwrap();
+    store.apply(rows(0..10_000, 0..1, Some(4))).unwrap();
+    store.close().unwrap();
+    drop(store);
+    let values = (0..).map(|number| number * 7_919 % 10_000).filter(|value| value % 97 != 96);
+    let groups: Vec<_> = values.take(1_000).map(group).collect();
+    let reads = |finds: fn(&BTree<MemDisk>, &[u8]) -> bool| {
+        let store = open(&disk, BTreeOptions { memory: 16 * 512, ..ROOMY }).unwrap();
+        let [warm, after] = [(); 2].map(|()| {
+            assert!(groups.iter().all(|group| finds(&store, group)));
+            store.pool_use().reads
+        });
+        after - warm
+    };
+    let by_hash = reads(|store, group| store.find_equal(group).unwrap().is_some());
+    let by_tree = reads(|store, group| store.find(group, false).unwrap().is_some());
+    assert!(by_hash <= 1_000 && by_tree > 1_300, "{by_hash} reads by the hash, and {by_tree} by the tree");
+}
+
+#[test]
 fn a_value_with_very_many_entries_stays_in_the_tree() {
     let (mut store, batch) = (open(&MemDisk::new(), ROOMY).unwrap(), rows(0..1, 0..3_000, Some(0)));
     let map = after(Map::new(), &batch);
