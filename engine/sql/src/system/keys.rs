@@ -19,6 +19,7 @@ pub(crate) struct Key<'t> {
     pub is_constraint: bool,
     /// False until CREATE INDEX CONCURRENTLY has finished it.
     pub is_valid: bool,
+    is_hashed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -62,6 +63,7 @@ pub(super) fn keys(table: &Table) -> Vec<Key<'_>> {
         is_primary: true,
         is_constraint: true,
         is_valid: true,
+        is_hashed: false,
     });
     let unbuilt = table.extras.unbuilt.iter().map(|index| Key::unbuilt(table, index));
     primary.into_iter().chain(table.indexes.iter().map(|index| Key::built(table, index))).chain(unbuilt).collect()
@@ -84,6 +86,7 @@ impl<'t> Key<'t> {
             is_primary: false,
             is_constraint: index.constraint,
             is_valid: table.is_finished(index),
+            is_hashed: table.is_hashed(index),
         }
     }
 
@@ -112,8 +115,9 @@ impl<'t> Key<'t> {
         self.table.options(&self.name)
     }
 
+    /// Earlier versions have stored the method `hash` also for indexes with only ordered entries.
     pub fn method(&self) -> &'t str {
-        self.options().method.as_deref().unwrap_or("btree")
+        self.options().method.as_deref().filter(|method| *method != "hash" || self.is_hashed).unwrap_or("btree")
     }
 
     pub fn positions(&self) -> Vec<usize> {
