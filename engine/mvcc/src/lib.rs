@@ -253,6 +253,10 @@ pub trait Transaction {
     fn occupancy(&self) -> Option<&dyn Occupancy> {
         None
     }
+    /// The present counters of the storage, if the transaction runs on an LSM tree.
+    fn lsm_use(&self) -> Option<storage::LsmUse> {
+        None
+    }
     /// What earlier statements have noted for later ones and for the commit. A rollback removes notes like writes.
     fn notes(&self) -> Cow<'_, [Vec<u8>]> {
         Cow::Borrowed(&[])

@@ -193,6 +193,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.occupancy()
     }
 
+    fn lsm_use(&self) -> Option<engine_storage::LsmUse> {
+        self.overlay.base.lsm_use()
+    }
+
     fn storage(&self) -> Result<Option<Report>, Error> {
         self.overlay.base.storage()
     }

@@ -223,6 +223,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         Some(&self.reader)
     }
 
+    fn lsm_use(&self) -> Option<engine_storage::LsmUse> {
+        self.reader.with(|store| store.storage().lsm_use())
+    }
+
     fn storage(&self) -> Result<Option<Report>, Error> {
         Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
     }

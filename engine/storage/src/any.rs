@@ -5,8 +5,8 @@ use std::ops::Bound;
 
 use super::{
     BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Block, Checkpoint, Cost, EngineName, Entry, Error, Flushing,
-    KeyRange, Lent, Lsm, LsmLevel, LsmOptions, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress, Status,
-    Storage, Survey,
+    KeyRange, Lent, Lsm, LsmLevel, LsmOptions, LsmUse, Memory, Packed, Pair, PluginEngine, PluginStorage, Progress,
+    Status, Storage, Survey,
 };
 use crate::checks::{CheckedScan, Model};
 use crate::closed;
@@ -223,6 +223,12 @@ macro_rules! any_storage {
             fn sample(&self) -> Result<Option<Survey>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.sample(),)*
+                }
+            }
+
+            fn lsm_use(&self) -> Option<LsmUse> {
+                match self {
+                    $(Self::$Engine(store) => store.lsm_use(),)*
                 }
             }
 

@@ -41,7 +41,7 @@ pub use btree::{BTree, BTreeOptions, HashUse, HeapUse, Level, PoolUse, Replaceme
 pub use compression::Compression;
 pub use cost::Cost;
 pub use groups::GROUP_END;
-pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions};
+pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions, LsmUse};
 pub use memory::Memory;
 pub use packed::Packed;
 pub use plugin::{EngineName, Files, OpenStore, Pairs, PluginEngine, PluginStorage, PluginStore};
@@ -195,6 +195,10 @@ pub trait Storage {
     /// The levels of sorted tables, the newest first. Empty unless the store is an LSM tree.
     fn lsm_levels(&self) -> Vec<LsmLevel> {
         Vec::new()
+    }
+    /// The counters of the block cache and of the tables. It reads nothing. `None` unless the store is an LSM tree.
+    fn lsm_use(&self) -> Option<LsmUse> {
+        None
     }
     /// The free bytes of the disk, if a large transaction saves memory by spilling its writes into this store. `None` if the
     /// store keeps its keys in memory.

@@ -15,6 +15,7 @@ pub(crate) struct Figures {
     pub store: storage::Status,
     /// `None` if the store has no pages.
     pub pool: Option<PoolUse>,
+    pub lsm: Option<storage::LsmUse>,
     pub turns: Histogram,
     pub syncs: Histogram,
 }
@@ -27,6 +28,7 @@ impl Figures {
             node: status,
             store: store.storage().status(),
             pool,
+            lsm: store.storage().lsm_use(),
             turns: turns.cpu_seconds.clone(),
             syncs: turns.sync_seconds.clone(),
         }

@@ -172,10 +172,18 @@ fn register_node(registry: &mut Registry, node: &Status) {
     registry.register("member_lag_entries", "On the leader: how many entries a member lacks", lag);
 }
 
-fn register_store(registry: &mut Registry, Figures { store, pool, .. }: &Figures) {
+fn register_store(registry: &mut Registry, Figures { store, pool, lsm, .. }: &Figures) {
     gauge(registry, "store_keys", "The keys of the store: one for each version of a row or index entry", store.keys);
     gauge(registry, "store_live_bytes", "The size of these keys and their values", store.size);
     gauge(registry, "store_disk_bytes", "The size of the store on disk", store.disk_size);
+    if let Some(lsm) = lsm {
+        gauge(registry, "pool_capacity_bytes", "The memory that the block cache can use", lsm.capacity_bytes);
+        gauge(registry, "pool_bytes", "The memory of the blocks in the cache", lsm.cached_bytes);
+        registry.register("pool_hits", "Requests for a block that was in the cache", ConstCounter::new(lsm.hits));
+        registry.register("pool_misses", "Requests for a block that had to be read", ConstCounter::new(lsm.misses));
+        registry.register("block_reads", "Blocks read from tables, also by compactions", ConstCounter::new(lsm.reads));
+        registry.register("block_writes", "Blocks written to tables", ConstCounter::new(lsm.writes));
+    }
     let Some(pool) = pool else { return };
     gauge(registry, "pool_capacity_pages", "How many pages the buffer pool can hold", pool.capacity as u64);
     gauge(registry, "pool_pages", "The pages in the buffer pool", pool.pages as u64);

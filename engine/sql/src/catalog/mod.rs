@@ -192,7 +192,9 @@ impl<'a> Catalog<'a> {
 
     /// The figures of the storage, each with its name.
     pub(crate) fn storage(&self) -> Result<Vec<(String, String)>> {
-        Ok(self.txn.storage()?.map(|report| report.rows()).unwrap_or_default())
+        let mut rows = self.txn.storage()?.map(|report| report.rows()).unwrap_or_default();
+        rows.extend(self.txn.lsm_use().into_iter().flat_map(engine_storage::LsmUse::rows));
+        Ok(rows)
     }
 
     /// The content of the lock table, if the session has fetched it for this statement.

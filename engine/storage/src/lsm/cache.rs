@@ -11,10 +11,11 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use rustc_hash::FxBuildHasher;
 
+use super::LsmUse;
 use super::table::Table;
 use crate::Error;
 use crate::memory::Leaf;
@@ -55,6 +56,8 @@ pub(super) struct Cache {
     capacity: usize,
     /// How many calls of [`Cache::unnoticed`] are under way.
     frozen: AtomicUsize,
+    hits: AtomicU64,
+    misses: AtomicU64,
 }
 
 /// About the memory of a leaf, with its slots and its place in the cache.
@@ -64,7 +67,14 @@ fn weight(leaf: &Leaf) -> usize {
 
 impl Cache {
     pub fn new(memory: usize) -> Self {
-        Self { blocks: Latch::default(), memory, capacity: memory, frozen: AtomicUsize::new(0) }
+        Self {
+            blocks: Latch::default(),
+            memory,
+            capacity: memory,
+            frozen: AtomicUsize::new(0),
+            hits: AtomicU64::new(0),
+            misses: AtomicU64::new(0),
+        }
     }
 
     /// Gives this many bytes to the filters and indexes. Blocks keep an eighth of the memory in any case, because without
@@ -74,7 +84,17 @@ impl Cache {
         self.blocks.write().evict(self.capacity);
     }
 
-    #[cfg(test)]
+    /// The figures that the cache knows.
+    pub fn usage(&self) -> LsmUse {
+        LsmUse {
+            capacity_bytes: self.capacity as u64,
+            cached_bytes: self.bytes() as u64,
+            hits: self.hits.load(Relaxed),
+            misses: self.misses.load(Relaxed),
+            ..LsmUse::default()
+        }
+    }
+
     pub fn bytes(&self) -> usize {
         self.blocks.read().bytes
     }
@@ -93,9 +113,11 @@ impl Cache {
         if let Some((leaf, used)) = self.blocks.read().leaves.get(&key) {
             if notices {
                 used.store(true, Relaxed);
+                self.hits.fetch_add(1, Relaxed);
             }
             return Ok(Arc::clone(leaf));
         }
+        self.misses.fetch_add(notices.into(), Relaxed);
         let leaf = Arc::new(table.read(block)?);
         if notices && weight(&leaf) <= self.capacity {
             self.insert(key, &leaf);

@@ -10,6 +10,9 @@
 //! Each checksum in a log or table covers the file's [`FileId`] and the offset. For example, if the disk puts a block of
 //! `table.7` into `table.9`, or shows a block of a removed `table.9` there, the checksum does not match.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
 use super::checks::Shadow;
 use super::handle::Places;
 use crate::health::fatal;
@@ -74,6 +77,9 @@ pub(super) struct Directory<D> {
     pub next_number: u64,
     /// The bytes written since the store was opened.
     pub written: u64,
+    /// The blocks that were read since then. Each table has a clone.
+    pub block_reads: Arc<AtomicU64>,
+    pub block_writes: u64,
     pub places: Places,
     /// `None` unless step checks are on.
     pub shadow: Option<Shadow>,
@@ -89,6 +95,8 @@ impl<D: Disk> Directory<D> {
             path: path.to_owned(),
             next_number: 1,
             written: 0,
+            block_reads: Arc::default(),
+            block_writes: 0,
             places: Places::default(),
             shadow: check::is_on().then(Shadow::default),
         };

@@ -40,10 +40,12 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod tree;
+mod usage;
 mod wal;
 mod writer;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use serde::Serialize;
 
@@ -59,6 +61,7 @@ use engine_base::disk::Disk;
 use flush::Flush;
 use scan::Scan;
 use tree::Tree;
+pub use usage::LsmUse;
 use wal::Wal;
 
 /// A larger buffer shrinks to this size after its batch is applied.
@@ -174,7 +177,10 @@ impl<D: Disk> Lsm<D> {
     /// Runs reads that leave the cache as it is, so that an observer does not change what the store does next.
     #[doc(hidden)]
     pub fn unnoticed<T>(&self, read: impl FnOnce() -> T) -> T {
-        self.tree.cache.unnoticed(read)
+        let reads = self.directory.block_reads.load(Relaxed);
+        let result = self.tree.cache.unnoticed(read);
+        self.directory.block_reads.store(reads, Relaxed);
+        result
     }
 
     /// Reads every block of every table from the disk, and checks its checksum and the order of its keys.
@@ -351,6 +357,11 @@ impl<D: Disk> Storage for Lsm<D> {
             disk_size: self.wal.end + levels::measure(self.tree.levels.runs()).bytes,
             live_disk_size: self.wal.end + plan::live_bytes(&self.tree.levels, self.in_tables.keys()),
         }
+    }
+
+    fn lsm_use(&self) -> Option<LsmUse> {
+        let reads = self.directory.block_reads.load(Relaxed);
+        Some(LsmUse { reads, writes: self.directory.block_writes, log_bytes: self.wal.end, ..self.tree.cache.usage() })
     }
 
     fn lsm_levels(&self) -> Vec<LsmLevel> {

@@ -10,6 +10,8 @@
 //! `m` and `t`, a search for `h` asks the filter, and then reads only the second block.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::directory::{Directory, FileId, TABLE, corrupt, open_listed, read_checked};
 use super::entry::{put_bytes, put_number, take_bytes, take_entry, take_number, untag};
@@ -71,15 +73,21 @@ pub(super) struct Table<D: Disk> {
     pub summary: Summary,
     pub handle: Handle<D>,
     pub path: String,
+    block_reads: Arc<AtomicU64>,
 }
 
 impl<D: Disk> Table<D> {
+    pub fn new(directory: &Directory<D>, extent: Extent, summary: Summary, file: D::File, path: String) -> Self {
+        let block_reads = Arc::clone(&directory.block_reads);
+        Self { extent, summary, handle: Handle::new(directory, file), path, block_reads }
+    }
+
     pub fn open(directory: &Directory<D>, extent: Extent) -> Result<Self, Error> {
         let path = directory.path(&extent.id.name(TABLE));
         let file = open_listed(&directory.disk, &path)?;
         let place = extent.summary..extent.bytes;
         let summary = read(&file, &path, extent.id, place, |bytes| Summary::decode(bytes, extent.summary))?;
-        Ok(Self { extent, summary, handle: Handle::new(directory, file), path })
+        Ok(Self::new(directory, extent, summary, file, path))
     }
 
     pub fn number(&self) -> u64 {
@@ -110,6 +118,7 @@ impl<D: Disk> Table<D> {
 
     /// Reads a block. Its leaf has tagged values, and is not empty.
     pub fn read(&self, block: usize) -> Result<Leaf, Error> {
+        self.block_reads.fetch_add(1, Relaxed);
         self.decode(self.summary.index.place(block), |bytes| {
             let (mut rest, mut entries) = (bytes, Vec::with_capacity(128));
             while !rest.is_empty() {

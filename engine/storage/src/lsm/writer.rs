@@ -15,7 +15,6 @@ use super::LsmOptions;
 use super::directory::{Directory, FileId, TABLE};
 use super::entry::{put_bytes, untag};
 use super::filter::{Filter, Hashes};
-use super::handle::Handle;
 use super::index::Index;
 use super::packer::Packer;
 use super::table::{Extent, Summary, Table};
@@ -157,7 +156,8 @@ impl<D: Disk> Writer<D> {
             assert_synced(&draft.file, &path);
             shadow.check_summary(draft.id.number, &summary);
         }
-        self.tables.push(Arc::new(Table { extent, summary, handle: Handle::new(directory, draft.file), path }));
+        directory.block_writes += summary.index.len() as u64;
+        self.tables.push(Arc::new(Table::new(directory, extent, summary, draft.file, path)));
         Ok(())
     }
 

@@ -150,9 +150,20 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
                 self.read_held()?;
                 self.block = Some(block);
             }
-            _ => self.judge(operation, &reads::answer(&*self.store, &self.run.model, operation)?)?,
+            _ => self.read(operation)?,
         }
         Ok(Ending::Answered)
+    }
+
+    /// Judges a read, and what an LSM tree has counted for it.
+    fn read(&self, operation: &Operation) -> Result<(), Stop> {
+        let before = self.store.lsm_use();
+        self.judge(operation, &reads::answer(&*self.store, &self.run.model, operation)?)?;
+        let Some((before, after)) = before.zip(self.store.lsm_use()) else { return Ok(()) };
+        if after.reads - before.reads == after.misses - before.misses && after.cached_bytes <= after.capacity_bytes {
+            return Ok(());
+        }
+        Err(self.run.wrong(READS, "wrong-count", format!("{operation} has changed {before:?} to {after:?}")))
     }
 
     fn apply(&mut self, writes: &[Write]) -> Result<Ending, Stop> {

@@ -154,3 +154,20 @@ fn shrinking_leaves_one_run_without_garbage() {
         assert_eq!((store.lsm_levels(), store.status().disk_size), (vec![], 0));
     }
 }
+
+/// Sets the first keys, and writes them to tables.
+fn write_tables(store: &mut Lsm<MemDisk>, keys: u64) {
+    store.apply(Batch { operations: (0..keys).map(|number| (key(number), Some(vec![7; 20]))).collect() }).unwrap();
+    store.close().unwrap();
+    while store.compact_step().unwrap() {}
+}
+
+#[test]
+fn a_second_scan_hits_the_blocks_that_the_first_has_missed() {
+    let mut store = open(&MemDisk::new(), LsmOptions { cache_bytes: 1 << 20, ..LEVELED }).unwrap();
+    write_tables(&mut store, 100);
+    let blocks = store.tree.levels.tables().map(|table| table.blocks() as u64).sum::<u64>();
+    let [first, second] = [(); 2].map(|()| contents(&store).map(|_| store.lsm_use().unwrap()).unwrap());
+    assert_eq!([first.misses, second.misses, second.reads, second.writes], [blocks; 4]);
+    assert!(second.hits >= first.hits + blocks, "{first:?}, and then {second:?}");
+}
