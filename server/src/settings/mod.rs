@@ -169,6 +169,8 @@ settings! {
     memtable_size: usize = 16 << 20, Size(64 << 10, 1 << 30), Restart;
     /// How an LSM tree merges its tables. With tiered, writes cost less, and reads and space cost more.
     compaction: Compaction = Compaction::Leveled, COMPACTIONS, Restart;
+    /// The percentage of garbage at which BitCask or an LSM tree rewrites all its data. Without it, 50 and two thirds.
+    compaction_threshold: Option<usize> = None, Optional(Count(10, 95)), Restart;
     /// How new data is compressed, in a tree, the Raft log and snapshots. With auto, only an LSM tree compresses.
     compression: Option<Compression> = None, COMPRESSIONS, Restart;
     /// Whether a B+ tree keeps new wide rows in a table heap instead of its leaves.
@@ -216,7 +218,7 @@ impl Settings {
                 "the settings of pages, the pool, checkpoints, the heap, the memtable and compaction are not for the \
                  engine bitcask",
             ),
-            (ignores(Engine::BTree), "memtable_size and compaction are not for the engine btree"),
+            (ignores(Engine::BTree), "compaction_threshold, memtable_size and compaction are not for the engine btree"),
             (ignores(Engine::Lsm), "page_size, pool_replacement, checkpoint_size and heap are not for the engine lsm"),
             (
                 self.engine.is_some_and(|engine| matches!(engine, Engine::Plugin(_)) && ignores(engine)),

@@ -3,7 +3,10 @@
 use engine::disk::Disk;
 use engine::node::Freshness;
 use engine::plugin::Plugins;
-use engine::storage::{self, AnyStorage, BTree, BTreeOptions, Engine, Lsm, LsmOptions, PluginEngine, PluginStorage};
+use engine::storage::{
+    self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, Lsm, LsmOptions, PluginEngine,
+    PluginStorage,
+};
 
 use super::Settings;
 use super::form::{Engines, Form as _, PageSize};
@@ -89,13 +92,20 @@ impl Settings {
         let mut lsm = LsmOptions::default();
         (lsm.memtable_bytes, lsm.cache_bytes) = (self.memtable_size, self.pool_size);
         (lsm.compaction, lsm.compression) = (self.compaction, self.compression.unwrap_or(lsm.compression));
+        let mut bitcask = BitCaskOptions::default();
+        if let Some(percent) = self.compaction_threshold {
+            bitcask.compact_garbage_percent = percent.min(100) as u8;
+            lsm.compact_garbage_percent = Some(bitcask.compact_garbage_percent);
+        }
         match (engine, freshness) {
             (Engine::Lsm, Freshness::Kept) => Lsm::open(disk.clone(), dir, lsm).map(AnyStorage::Lsm),
             (Engine::Lsm, Freshness::Empty) => Lsm::open_empty(disk.clone(), dir, lsm).map(AnyStorage::Lsm),
             (Engine::BTree, Freshness::Kept) => BTree::open(disk.clone(), dir, options).map(AnyStorage::BTree),
             (Engine::BTree, Freshness::Empty) => BTree::open_empty(disk.clone(), dir, options).map(AnyStorage::BTree),
-            (Engine::BitCask, Freshness::Kept) => AnyStorage::open(disk.clone(), dir, engine),
-            (Engine::BitCask, Freshness::Empty) => AnyStorage::open_empty(disk.clone(), dir, engine),
+            (Engine::BitCask, Freshness::Kept) => BitCask::open(disk.clone(), dir, bitcask).map(AnyStorage::BitCask),
+            (Engine::BitCask, Freshness::Empty) => {
+                BitCask::open_empty(disk.clone(), dir, bitcask).map(AnyStorage::BitCask)
+            }
             (Engine::Plugin(name), _) => {
                 let open = if freshness == Freshness::Kept { PluginStorage::open } else { PluginStorage::open_empty };
                 open(disk.clone(), dir, PluginEngine::among(plugins.engines(), name, dir)?).map(AnyStorage::Plugin)
@@ -145,13 +155,14 @@ impl Settings {
     /// A setting that differs from its default, and that an engine does not have. Also returns the engines that have it.
     pub(super) fn first_ignored_by(&self, engine: Engine) -> Option<(&'static str, &'static [Engine])> {
         let default = Self::default();
-        let settings: [(_, _, &[Engine]); 7] = [
+        let settings: [(_, _, &[Engine]); 8] = [
             ("page_size", self.page_size != default.page_size, &[Engine::BTree]),
             ("pool_size", self.pool_size != default.pool_size, &[Engine::BTree, Engine::Lsm]),
             ("pool_replacement", self.pool_replacement != default.pool_replacement, &[Engine::BTree]),
             ("checkpoint_size", self.checkpoint_size != default.checkpoint_size, &[Engine::BTree]),
             ("memtable_size", self.memtable_size != default.memtable_size, &[Engine::Lsm]),
             ("compaction", self.compaction != default.compaction, &[Engine::Lsm]),
+            ("compaction_threshold", self.compaction_threshold.is_some(), &[Engine::Lsm, Engine::BitCask]),
             ("heap", self.heap != default.heap, &[Engine::BTree]),
         ];
         let ignored = settings.into_iter().find(|(_, differs, engines)| *differs && !engines.contains(&engine));

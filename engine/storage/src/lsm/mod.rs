@@ -92,6 +92,8 @@ pub struct LsmOptions {
     /// indexes alone need more than seven eighths of it.
     pub cache_bytes: usize,
     pub compaction: Compaction,
+    /// All tables are merged if more than this share of their entries is garbage, in percent. `None` is two thirds.
+    pub compact_garbage_percent: Option<u8>,
     /// For new blocks, and for large records of the log.
     pub compression: Compression,
 }
@@ -104,6 +106,7 @@ impl Default for LsmOptions {
             table_bytes: 16 << 20,
             cache_bytes: 64 << 20,
             compaction: Compaction::Leveled,
+            compact_garbage_percent: None,
             compression: Compression::Lz4,
         }
     }

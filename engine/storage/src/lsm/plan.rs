@@ -26,7 +26,7 @@ use engine_base::disk::Disk;
 pub(super) const RUNS: u64 = 4;
 /// With leveled compaction, each level is this many times as large as the one before.
 const GROWTH: u64 = 10;
-/// Everything is merged if there are more than this many entries for each live key.
+/// By default, everything is merged if there are more than this many entries for each live key.
 const MOST_ENTRIES_PER_KEY: u64 = 3;
 /// A table is small if this many of its size fit into a full one.
 const SMALL: u64 = 4;
@@ -69,7 +69,11 @@ impl<D: Disk> Plan<D> {
     pub fn due(levels: &Levels<D>, keys: u64, options: &LsmOptions) -> Result<Vec<Self>, Error> {
         let (all, first_size) = (measure(levels.runs()), (options.memtable_bytes as u64).max(1).saturating_mul(RUNS));
         let mut plans = Vec::new();
-        if all.entries > MOST_ENTRIES_PER_KEY * keys && all.bytes > first_size {
+        let has_much_garbage = match options.compact_garbage_percent {
+            Some(percent) => all.entries.saturating_sub(keys) * 100 > all.entries * u64::from(percent),
+            None => all.entries > MOST_ENTRIES_PER_KEY * keys,
+        };
+        if has_much_garbage && all.bytes > first_size {
             plans.push(Self::everything(levels, keys));
         }
         let leveled = options.compaction == Compaction::Leveled;

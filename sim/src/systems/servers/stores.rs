@@ -31,6 +31,8 @@ pub struct Store {
     checkpoint_size: Option<u32>,
     memtable_size: Option<u32>,
     tiered: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    compaction_threshold: Option<u8>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +81,7 @@ impl Store {
             checkpoint_size: Some(page_size * (16 + scaled(random, 512) as u32)),
             memtable_size: Some(LEAST_SIZE * (1 + scaled(random, 32) as u32)),
             tiered: chance(random, 400_000),
+            compaction_threshold: choose(random, &[None, None, Some(25), Some(90)]),
         }
     }
 
@@ -86,6 +89,9 @@ impl Store {
         let page_size = self.page_size();
         server::settings::parse_page_size(&format!("{page_size}B"))
             .map_err(|reason| Invalid { field: "stores.page_size".into(), reason })?;
+        if let Some(percent) = self.compaction_threshold {
+            Invalid::unless_within("stores.compaction_threshold", percent.into(), 10, 95)?;
+        }
         let sizes = [
             ("stores.pool_size", self.pool_size),
             ("stores.checkpoint_size", self.checkpoint_size),
@@ -111,6 +117,9 @@ impl Store {
 
     pub(super) fn apply_to(self, settings: &mut Settings) {
         settings.compression = Some(if self.compressed { Compression::Lz4 } else { Compression::None });
+        if matches!(self.kind, Kind::Lsm | Kind::BitCask) {
+            settings.compaction_threshold = self.compaction_threshold.map(usize::from);
+        }
         match self.kind {
             Kind::BTree | Kind::BTreeWithHeap => {
                 settings.engine = Some(Engine::BTree);

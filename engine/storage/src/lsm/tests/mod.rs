@@ -26,6 +26,7 @@ const LEVELED: LsmOptions = LsmOptions {
     table_bytes: 256,
     cache_bytes: 0,
     compaction: Compaction::Leveled,
+    compact_garbage_percent: None,
     compression: Compression::Lz4,
 };
 const TIERED: LsmOptions =

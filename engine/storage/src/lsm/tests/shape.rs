@@ -171,3 +171,13 @@ fn a_second_scan_hits_the_blocks_that_the_first_has_missed() {
     assert_eq!([first.misses, second.misses, second.reads, second.writes], [blocks; 4]);
     assert!(second.hits >= first.hits + blocks, "{first:?}, and then {second:?}");
 }
+
+#[test]
+fn the_share_of_garbage_decides_whether_everything_is_merged() {
+    for (compact_garbage_percent, entries) in [(None, 150), (Some(40), 150), (Some(30), 100)] {
+        let mut store = open(&MemDisk::new(), LsmOptions { compact_garbage_percent, ..TIERED }).unwrap();
+        write_tables(&mut store, 100);
+        write_tables(&mut store, 50);
+        assert_eq!(store.lsm_levels().iter().map(|level| level.entries).sum::<u64>(), entries);
+    }
+}
