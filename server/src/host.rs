@@ -172,6 +172,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     fn tick(&mut self) -> Result<(), Error> {
         self.tell_time();
         self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
+        self.node.checkpoint_every(self.settings.get().checkpoint_interval.map(ticks));
         self.node.cache_results(self.settings.get().result_cache_size.unwrap_or(0));
         self.node.build_advised_indexes(self.settings.get().max_automatic_indexes, ticks(ADVISOR_PAUSE));
         self.node.step(Input::Tick)?;

@@ -18,6 +18,7 @@ mod analysis;
 mod answers;
 mod backup;
 mod census;
+mod checkpoints;
 mod checks;
 mod clocks;
 mod command;
@@ -235,6 +236,7 @@ pub struct Node<D: Disk, S: Storage> {
     /// `None` unless the node [follows its readers](Node::follow_readers).
     collector: Option<Box<Collector>>,
     analysis: Analysis,
+    checkpoints: checkpoints::TimedCheckpoints,
     indexing: indexing::Indexing,
     signals: signals::Signals,
     clocks: clocks::Clocks,
@@ -296,6 +298,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             versions: Versions::default(),
             collector: None,
             analysis: Analysis::default(),
+            checkpoints: checkpoints::TimedCheckpoints::default(),
             indexing: indexing::Indexing::new(config.id, seed),
             signals: signals::Signals::default(),
             clocks: clocks::Clocks::default(),

@@ -176,14 +176,14 @@ impl Gateway {
 impl<D: Disk, S: Storage> Node<D, S> {
     /// Does a step of the work on the store. Returns whether the next turn should follow at once.
     pub(super) fn maintain(&mut self) -> Result<bool, Error> {
-        Ok(self.continue_checkpoints()? | self.continue_collection()?)
+        Ok(self.continue_checkpoints()? | self.continue_collection()? | self.continue_timed_checkpoint()?)
     }
 
     /// Whether a VACUUM, a CHECKPOINT or the count of a table is under way.
     pub(super) fn has_upkeep(&self) -> bool {
         let Vacuums { clients, shrink_after, is_shrinking, .. } = &self.gateway.vacuums;
         let counts = self.collector.as_ref().is_some_and(|it| it.census.finished() < it.census.begun());
-        !clients.is_empty() || shrink_after.is_some() || *is_shrinking || counts
+        !clients.is_empty() || shrink_after.is_some() || *is_shrinking || counts || self.checkpoints.is_running()
     }
 
     /// Does a step for each CHECKPOINT that waits.
@@ -268,7 +268,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     /// `None` if the disk has no space for the step.
-    fn try_step(
+    pub(super) fn try_step(
         &mut self,
         step: impl FnOnce(&mut Store<S>) -> Result<Progress, mvcc::Error>,
     ) -> Result<Option<Progress>, Error> {

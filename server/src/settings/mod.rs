@@ -165,6 +165,8 @@ settings! {
     pool_replacement: Replacement = Replacement::Clock, REPLACEMENTS, Restart;
     /// A B+ tree begins a checkpoint when its log has this size.
     checkpoint_size: usize = 256 << 20, Size(64 << 10, 1 << 40), Restart;
+    /// A store that has changed begins a checkpoint after this time, however short its log is.
+    checkpoint_interval: Option<Duration> = Some(Duration::from_mins(5)), Optional(Time(100)), Reload;
     /// An LSM tree writes its newest changes as a table when they have this size.
     memtable_size: usize = 16 << 20, Size(64 << 10, 1 << 30), Restart;
     /// How an LSM tree merges its tables. With tiered, writes cost less, and reads and space cost more.

@@ -11,6 +11,7 @@
 mod backup;
 mod branch;
 mod cancel;
+mod checkpoints;
 mod clients;
 mod damage;
 mod environment;

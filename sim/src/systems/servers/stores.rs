@@ -1,6 +1,7 @@
 //! The store of each machine. The servers of one cluster may have different ones, and must agree all the same.
 
 use std::fmt;
+use std::time::Duration;
 
 use engine::disk::DeferringDisk;
 use engine::node::Freshness;
@@ -29,6 +30,8 @@ pub struct Store {
     pool_size: Option<u32>,
     pool_replacement: Option<Replacement>,
     checkpoint_size: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) checkpoint_interval_ms: Option<u16>,
     memtable_size: Option<u32>,
     tiered: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -82,6 +85,7 @@ impl Store {
             memtable_size: Some(LEAST_SIZE * (1 + scaled(random, 32) as u32)),
             tiered: chance(random, 400_000),
             compaction_threshold: choose(random, &[None, None, Some(25), Some(90)]),
+            checkpoint_interval_ms: choose(random, &[None, None, Some(500), Some(3_000)]),
         }
     }
 
@@ -116,6 +120,7 @@ impl Store {
     }
 
     pub(super) fn apply_to(self, settings: &mut Settings) {
+        settings.checkpoint_interval = self.checkpoint_interval_ms.map(|ms| Duration::from_millis(ms.into()));
         settings.compression = Some(if self.compressed { Compression::Lz4 } else { Compression::None });
         if matches!(self.kind, Kind::Lsm | Kind::BitCask) {
             settings.compaction_threshold = self.compaction_threshold.map(usize::from);

@@ -60,6 +60,8 @@ pub enum Trial {
     Vacuum,
     /// A table that was loaded gets statistics, and a transaction that has planned without them commits.
     Statistics,
+    /// A store with a checkpoint interval cuts a short log by itself.
+    Checkpoint,
     /// A node never serves a commit that the others have lost by returning from old images of their disks.
     OldImage,
     /// A node with a forged row stops serving, and a restart repairs it.
@@ -79,7 +81,7 @@ pub enum Trial {
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
-const TRIALS: [(Trial, &str, u32); 21] = [
+const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::Handover, "handover", 150_000),
     (Trial::NoQuorum, "no-quorum", 80_000),
     (Trial::Copy, "copy", 80_000),
@@ -93,6 +95,7 @@ const TRIALS: [(Trial, &str, u32); 21] = [
     (Trial::Blocker, "blocker", 80_000),
     (Trial::Vacuum, "vacuum", 100_000),
     (Trial::Statistics, "statistics", 60_000),
+    (Trial::Checkpoint, "checkpoint", 100_000),
     (Trial::OldImage, "old-image", 150_000),
     (Trial::Divergence, "divergence", 50_000),
     (Trial::WrongClock, "wrong-clock", 100_000),
@@ -172,6 +175,7 @@ impl Trial {
             Self::Cancel => cancel::hold(world, &machine).await,
             Self::Blocker => blocker(world, &machine).await,
             Self::Statistics => statistics(world, &machine).await,
+            Self::Checkpoint => super::checkpoints::hold(world, &machine).await,
             Self::Vacuum => vacuum(world, &machine).await,
             Self::OldImage => odd_node::old_image(world).await,
             Self::Divergence => odd_node::divergence(world, &machine).await,
