@@ -14,9 +14,15 @@
 
 use std::collections::BTreeMap;
 
-use engine::storage::{Batch, Error, Files, KeyRange, Pairs, PluginEngine, PluginStore, Status};
+use engine::disk::{self, ErrorKind};
+use engine::storage::{Batch, EngineSetting, Error, Files, KeyRange, Pairs, PluginEngine, PluginStore, Status};
 
-pub const ENGINE: PluginEngine = PluginEngine::new("journal", |files| Ok(Box::new(Journal::open(files)?)));
+pub const ENGINE: PluginEngine = PluginEngine::with_settings("journal", SETTINGS, |files, settings| {
+    let sync_bytes = settings.get("sync_bytes").and_then(|text| text.parse().ok());
+    Ok(Box::new(Journal { sync_bytes, ..Journal::open(files)? }))
+});
+
+const SETTINGS: &[EngineSetting] = &[EngineSetting::new("sync_bytes", "a number", |text| text.parse::<u64>().is_ok())];
 
 /// The number is that of the format.
 const FILE: &str = "journal.1";
@@ -33,6 +39,8 @@ pub struct Journal {
     end: u64,
     /// The part of it that is durable.
     synced: u64,
+    /// A batch syncs the file first if more bytes than this are not durable. That bounds the time of a flush.
+    sync_bytes: Option<u64>,
 }
 
 impl Journal {
@@ -86,6 +94,10 @@ impl PluginStore for Journal {
     }
 
     fn apply(&mut self, files: &dyn Files, batch: Batch) -> Result<(), Error> {
+        if self.sync_bytes.is_some_and(|bytes| self.end - self.synced > bytes) {
+            // A failed sync must end the use of the store, so it may not pass for a full disk.
+            self.flush(files).map_err(|error| disk::Error::new("sync", FILE, ErrorKind::Other(error.to_string())))?;
+        }
         let content = encode(&batch);
         if content.len() > MAX_CONTENT {
             return Err(Error::TooLarge { what: "batch", size: content.len(), limit: MAX_CONTENT });

@@ -44,7 +44,10 @@ pub use groups::GROUP_END;
 pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions, LsmUse};
 pub use memory::Memory;
 pub use packed::Packed;
-pub use plugin::{EngineName, Files, OpenStore, Pairs, PluginEngine, PluginStorage, PluginStore};
+pub use plugin::{
+    EngineName, EngineSetting, EngineSettingError, EngineSettings, Files, OpenStore, OpenStoreWith, Pairs,
+    PluginEngine, PluginStorage, PluginStore,
+};
 pub use report::Report;
 
 use engine_base::disk;

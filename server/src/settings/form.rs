@@ -337,6 +337,29 @@ impl Form for Engines {
     }
 }
 
+/// A setting of a plugin's engine. Only the start of the server shows whether the engine has it.
+pub(super) struct NameAndValue;
+
+impl Form for NameAndValue {
+    type Value = (String, String);
+
+    fn parse(&self, text: &str) -> Option<Self::Value> {
+        text.split_once('=').map(|(name, value)| (name.trim().into(), value.trim().into()))
+    }
+
+    fn show(&self, (name, value): &Self::Value) -> String {
+        format!("{name}={value}")
+    }
+
+    fn allowed(&self) -> String {
+        "NAME=VALUE".into()
+    }
+
+    fn placeholder(&self) -> &'static str {
+        "NAME=VALUE"
+    }
+}
+
 /// A value, or none: an empty text, `off`, or PostgreSQL's `-1`.
 pub(super) struct Optional<F>(pub F);
 

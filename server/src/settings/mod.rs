@@ -157,6 +157,8 @@ settings! {
 
     /// The storage engine. Without it, a new directory gets btree, and an existing one keeps its own.
     engine: Option<Engine> = None, Optional(Engines), Fixed;
+    /// Settings for the storage engine of a plugin.
+    engine_settings: Vec<(String, String)> = Vec::new(), List(form::NameAndValue), Fixed;
     /// The size of the pages of a B+ tree. Without it, a new directory gets 4kB, and an existing one keeps its own.
     page_size: Option<usize> = None, Optional(PageSize), Fixed;
     /// The memory for the pages of a B+ tree, or the blocks of an LSM tree.

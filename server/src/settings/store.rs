@@ -1,11 +1,11 @@
 //! Opens the store of a node as the settings ask.
 
-use engine::disk::Disk;
+use engine::disk::{self, Disk, ErrorKind};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{
-    self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, Lsm, LsmOptions, PluginEngine,
-    PluginStorage,
+    self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Engine, EngineSettingError, EngineSettings, Lsm,
+    LsmOptions, PluginEngine, PluginStorage,
 };
 
 use super::Settings;
@@ -37,6 +37,10 @@ pub enum Mismatch {
     UnknownEngine { wanted: Engine, known: String },
     #[error("the directory needs the storage engine {0}, which this program lacks: use a program with its plugin")]
     MissingEngine(Engine),
+    #[error("the setting engine_settings is for the engine of a plugin, and not for {0}: leave the setting out")]
+    NotOfPlugin(Engine),
+    #[error("in the setting engine_settings, {0}")]
+    EngineSetting(EngineSettingError),
 }
 
 /// Reads the name of an engine as the setting does. The error says what is allowed.
@@ -107,9 +111,28 @@ impl Settings {
                 BitCask::open_empty(disk.clone(), dir, bitcask).map(AnyStorage::BitCask)
             }
             (Engine::Plugin(name), _) => {
-                let open = if freshness == Freshness::Kept { PluginStorage::open } else { PluginStorage::open_empty };
-                open(disk.clone(), dir, PluginEngine::among(plugins.engines(), name, dir)?).map(AnyStorage::Plugin)
+                let open = if freshness == Freshness::Kept {
+                    PluginStorage::open_with
+                } else {
+                    PluginStorage::open_empty_with
+                };
+                let settings = self
+                    .of_plugin(PluginEngine::among(plugins.engines(), name, dir)?)
+                    .map_err(|error| disk::Error::new("open", dir, ErrorKind::Other(error.to_string())))?;
+                open(disk.clone(), dir, &settings).map(AnyStorage::Plugin)
             }
+        }
+    }
+
+    fn of_plugin(&self, engine: PluginEngine) -> Result<EngineSettings, EngineSettingError> {
+        self.engine_settings.iter().try_fold(EngineSettings::new(engine), |all, (name, value)| all.with(name, value))
+    }
+
+    fn check_engine_settings(&self, engine: Engine, plugins: &Plugins) -> Result<(), Mismatch> {
+        match plugins.engines().iter().find(|added| Engine::Plugin(added.name()) == engine) {
+            Some(added) => self.of_plugin(*added).map(drop).map_err(Mismatch::EngineSetting),
+            None if self.engine_settings.is_empty() => Ok(()),
+            None => Err(Mismatch::NotOfPlugin(engine)),
         }
     }
 
@@ -124,6 +147,7 @@ impl Settings {
         }
         let new = self.new_engine();
         require_engine(new, plugins)?;
+        self.check_engine_settings(self.engine.or(found).unwrap_or(new), plugins)?;
         match (found, self.first_ignored_by(new)) {
             (Some(found), _) => self.check_found(found),
             (None, Some((setting, engines))) => {
@@ -167,5 +191,61 @@ impl Settings {
         ];
         let ignored = settings.into_iter().find(|(_, differs, engines)| *differs && !engines.contains(&engine));
         ignored.map(|(name, _, engines)| (name, engines))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::disk::MemDisk;
+    use engine::plugin::{Plugin, Registrar, StartError};
+    use engine::storage::EngineSetting;
+
+    use super::*;
+    use crate::settings::form::{List, NameAndValue};
+
+    const COLOR: &[EngineSetting] = &[EngineSetting::new("color", "crimson", |text| text == "crimson")];
+
+    /// Its engine fails to open, with the value that it has got.
+    struct Echo;
+
+    impl Plugin for Echo {
+        fn name(&self) -> &'static str {
+            "echo"
+        }
+
+        fn version(&self) -> &'static str {
+            "1"
+        }
+
+        fn start(&mut self, registrar: &mut Registrar) -> Result<(), StartError> {
+            registrar.add_engine(PluginEngine::with_settings("echo", COLOR, |_, settings| {
+                Err(storage::Error::NotFormatted { path: settings.get("color").unwrap_or_default().into() })
+            }));
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn the_engine_of_a_plugin_gets_only_settings_that_it_allows() {
+        let plugins = Plugins::start(vec![Box::new(Echo)]).unwrap();
+        let settings = |engine: &str, text: &str| {
+            let engine_settings = List(NameAndValue).parse(text).unwrap();
+            Settings { engine: Engine::named(engine), engine_settings, ..Settings::default() }
+        };
+        let right = settings("echo", "color = crimson");
+        right.check_engine(None, &plugins).unwrap();
+        for freshness in [Freshness::Kept, Freshness::Empty] {
+            let echo = right.open_store(&MemDisk::new(), freshness, &plugins).err().unwrap();
+            assert!(echo.to_string().contains("crimson"), "{echo}");
+        }
+        for (engine, text, expected) in [
+            ("echo", "colour=crimson", r#"has no setting "colour"; it has color"#),
+            ("echo", "color=blue", "it must be crimson"),
+            ("echo", "color=crimson,color=crimson", "given twice"),
+            ("lsm", "color=crimson", "not for lsm"),
+        ] {
+            let error = settings(engine, text).check_engine(None, &plugins).unwrap_err();
+            assert!(error.to_string().contains(expected), "{error}");
+        }
     }
 }

@@ -14,6 +14,7 @@
 
 mod directory;
 mod name;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -26,6 +27,7 @@ pub use directory::Files;
 pub(crate) use directory::marked_engine;
 use engine_base::disk::Disk;
 pub use name::EngineName;
+pub use settings::{EngineSetting, EngineSettingError, EngineSettings};
 
 /// The pairs of a range in key order, from both ends.
 pub type Pairs<'a> = Box<dyn DoubleEndedIterator<Item = Result<Pair, Error>> + 'a>;
@@ -59,11 +61,21 @@ pub trait PluginStore: Send + Sync {
 /// Recovers the store in these files, or begins one if there are none. It reports damage as [`Error::Corrupt`].
 pub type OpenStore = fn(&dyn Files) -> Result<Box<dyn PluginStore>, Error>;
 
+/// Like [`OpenStore`], for an engine with settings. Each needs a default, and can have another value at the next start.
+pub type OpenStoreWith = fn(&dyn Files, &EngineSettings) -> Result<Box<dyn PluginStore>, Error>;
+
+#[derive(Clone, Copy)]
+enum Open {
+    Plain(OpenStore),
+    WithSettings(OpenStoreWith),
+}
+
 /// A storage engine that is not built in.
 #[derive(Clone, Copy)]
 pub struct PluginEngine {
     name: &'static str,
-    open: OpenStore,
+    settings: &'static [EngineSetting],
+    open: Open,
 }
 
 impl PluginEngine {
@@ -72,11 +84,20 @@ impl PluginEngine {
     /// # Panics
     /// If the name is no [`EngineName`]. In a `const`, that is an error of the compiler.
     pub const fn new(name: &'static str, open: OpenStore) -> Self {
+        Self::checked(name, &[], Open::Plain(open))
+    }
+
+    /// Like [`PluginEngine::new`], for an engine that has settings.
+    pub const fn with_settings(name: &'static str, settings: &'static [EngineSetting], open: OpenStoreWith) -> Self {
+        Self::checked(name, settings, Open::WithSettings(open))
+    }
+
+    const fn checked(name: &'static str, settings: &'static [EngineSetting], open: Open) -> Self {
         assert!(
             EngineName::new(name).is_some(),
             "the name of an engine has 1 to 32 lower-case letters, digits and underscores, and begins with a letter"
         );
-        Self { name, open }
+        Self { name, settings, open }
     }
 
     pub fn name(self) -> EngineName {
@@ -110,18 +131,33 @@ pub struct PluginStorage<D: Disk> {
 impl<D: Disk> PluginStorage<D> {
     /// Opens and locks the store in a directory, which is created if it is missing. Fails if another engine has written it.
     pub fn open(disk: D, dir: &str, engine: PluginEngine) -> Result<Self, Error> {
-        Self::within(Directory::enter(disk, dir, engine.name())?, engine)
+        Self::open_with(disk, dir, &EngineSettings::new(engine))
+    }
+
+    /// Like [`PluginStorage::open`], with values for the settings of the engine.
+    pub fn open_with(disk: D, dir: &str, settings: &EngineSettings) -> Result<Self, Error> {
+        Self::within(Directory::enter(disk, dir, settings.engine.name())?, settings)
     }
 
     /// Opens an empty store in a directory. Moves the engine's files to `damaged`, in place of older ones there.
     pub fn open_empty(disk: D, dir: &str, engine: PluginEngine) -> Result<Self, Error> {
-        let directory = Directory::enter(disk, dir, engine.name())?;
-        directory.set_aside()?;
-        Self::within(directory, engine)
+        Self::open_empty_with(disk, dir, &EngineSettings::new(engine))
     }
 
-    fn within(directory: Directory<D>, engine: PluginEngine) -> Result<Self, Error> {
-        let store = (engine.open)(&directory).map_err(|error| directory.locate(error))?;
+    /// Like [`PluginStorage::open_empty`], with values for the settings of the engine.
+    pub fn open_empty_with(disk: D, dir: &str, settings: &EngineSettings) -> Result<Self, Error> {
+        let directory = Directory::enter(disk, dir, settings.engine.name())?;
+        directory.set_aside()?;
+        Self::within(directory, settings)
+    }
+
+    fn within(directory: Directory<D>, settings: &EngineSettings) -> Result<Self, Error> {
+        let engine = settings.engine;
+        let opened = match engine.open {
+            Open::Plain(open) => open(&directory),
+            Open::WithSettings(open) => open(&directory, settings),
+        };
+        let store = opened.map_err(|error| directory.locate(error))?;
         Ok(Self { engine, store: AssertUnwindSafe(store), failure: None, directory })
     }
 

@@ -138,7 +138,7 @@ fn a_directory_of_format_1_opens_with_its_engine() {
 fn a_program_without_the_plugin_refuses_its_directory() {
     let disk = with_keys(&["a"]);
     let before = disk.list(DIR).unwrap();
-    let other = PluginEngine::new("other", FILES.open);
+    let other = PluginEngine { name: "other", ..FILES };
     for new in [Engine::BTree, Engine::BitCask, Engine::Lsm, Engine::Plugin(other.name())] {
         for result in
             [AnyStorage::open_with(disk.clone(), DIR, new, &[other]), AnyStorage::open_empty(disk.clone(), DIR, new)]
