@@ -59,6 +59,10 @@ impl<S: Storage> Database<S> {
             };
             // Also without writes: the result must not rest on commits that a crash can undo.
             self.0.publish(last)?;
+            if last > at {
+                hold.release();
+                self.0.keep_up();
+            }
             return result;
         }
     }

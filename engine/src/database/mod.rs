@@ -19,6 +19,7 @@
 //! commit is durable when it returns, unless [`DatabaseOptions::sync`] is off. Each thread can have sessions of its own, if
 //! the storage can be shared between threads; [`Memory`] and [`BitCask`] on files can.
 
+mod analysis;
 mod checks;
 mod encrypted;
 mod keys;
@@ -30,6 +31,7 @@ mod snapshots;
 #[cfg(test)]
 mod tests;
 mod tuning;
+mod upkeep;
 mod vacuum;
 
 use std::path::Path;
@@ -61,7 +63,7 @@ pub struct DatabaseOptions {
     /// Returns the time for AS OF SYSTEM TIME, in milliseconds since 1970, UTC. Without it, commits have no time, and
     /// only positions name the past.
     pub time: Option<fn() -> Time>,
-    /// The clock of `statement_timeout` and EXPLAIN ANALYZE, since the engine has none of its own. It must not go back.
+    /// The clock of `statement_timeout`, EXPLAIN ANALYZE and [`Database::checkpoint_every`]. It must not go back.
     /// Without it, 1,000 steps count as a millisecond of the timeout, and EXPLAIN ANALYZE shows no times.
     pub clock: Option<Clock>,
 }

@@ -41,6 +41,8 @@ pub struct Session<S: Storage> {
     /// Keeps what the present transaction reads.
     hold: Hold,
     spill: Option<SpillGuard<S>>,
+    /// Whether the present statement has committed, and so owes the [upkeep](super::upkeep).
+    has_committed: bool,
 }
 
 impl<S: Storage> Session<S> {
@@ -63,6 +65,7 @@ impl<S: Storage> Session<S> {
             locker: Locker::new(number),
 
             spill: None,
+            has_committed: false,
         }
     }
 
@@ -204,6 +207,9 @@ impl<S: Storage> Session<S> {
         if result.is_ok() && should_check!("the head and the published position follow the store", 128) {
             self.shared.check_positions();
         }
+        if std::mem::take(&mut self.has_committed) && result.is_ok() {
+            self.shared.keep_up();
+        }
         result
     }
 
@@ -342,6 +348,7 @@ impl<S: Storage> Session<S> {
                 }
                 let position = shared.commit_for((self.number, &self.inputs.inbox), committing, txn)?;
                 self.inputs.committed(position);
+                self.has_committed = true;
                 position
             } else {
                 at
@@ -372,6 +379,7 @@ impl<S: Storage> Session<S> {
                 }
                 committed => shared.publish(committed.inspect(|&position| self.inputs.committed(position))?)?,
             }
+            self.has_committed = true;
             if is_step {
                 if let Some(request) = self.locker.release(None, true) {
                     shared.locks.tell(self.number, request, shared.snapshots.latest());
@@ -408,6 +416,7 @@ impl<S: Storage> Session<S> {
                     let position = self.shared.commit_for(sender, &mut self.shared.committing.write(), txn)?;
                     self.shared.publish(position)?;
                     self.inputs.committed(position);
+                    self.has_committed = true;
                 }
                 self.state.committed(variables);
                 Output::Commit

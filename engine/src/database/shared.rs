@@ -16,6 +16,7 @@ use super::DatabaseOptions;
 use super::locks::Locks;
 use super::notify::Listeners;
 use super::snapshots::{Hold, Snapshots};
+use super::upkeep::Upkeep;
 use crate::disk;
 use crate::mvcc::{self, Era, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
@@ -36,7 +37,7 @@ type Result<T> = std::result::Result<T, Failure>;
 
 knob! {
     /// The least number of versions to write between two garbage collections.
-    COLLECT_AFTER = "database.collect_after", 1 << 14, at least 1
+    pub(super) COLLECT_AFTER = "database.collect_after", 1 << 14, at least 1
 }
 
 /// Creates a temporary file on the disk of a store. The number tells the names of such files apart. This is a function
@@ -56,6 +57,7 @@ pub(super) struct Shared<S: Storage> {
     pub blocks: Arc<Blocks>,
     pub learned: Arc<crate::sql::Learned>,
     pub listeners: Listeners,
+    pub upkeep: Upkeep,
     pub caches: Arc<QueryCaches>,
     /// Held by the thread that builds them.
     pub automatic_indexes: Latch<AutomaticIndexes>,
@@ -141,12 +143,13 @@ impl<S: Storage> Shared<S> {
         plugins: Plugins,
     ) -> Result<Self> {
         // A local variable is dropped before the parameters, so after an error the store goes before the plugins.
-        let (store, functions) = (store, plugins.functions());
+        let (mut store, functions) = (store, plugins.functions());
         let spills = store.storage().room_to_spill()?.is_some();
         let syncs = options.sync && !store.storage().is_volatile();
         let snapshots = Snapshots::new(store.applied(), store.watermark());
         let has_functions = functions.plugins().next().is_some();
         Ok(Self {
+            upkeep: Upkeep::new(&mut store, &options),
             head: Head::of(&store),
             store: Box::new(Latch::new(store)),
             has_functions: has_functions.into(),
@@ -321,6 +324,7 @@ impl<S: Storage> Shared<S> {
         let mut commit = self.store.write().begin_large(txn)?;
         self.in_steps(|store| store.continue_large(&mut commit))?;
         committing.written += commit.written;
+        self.upkeep.note_written(commit.written);
         Ok(self.advance(|store| store.finish_large(&commit, self.commit_time(store, committing)))?)
     }
 
@@ -363,6 +367,7 @@ impl<S: Storage> Shared<S> {
         committing: &mut Committing,
         writes: impl ExactSizeIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
     ) -> Result<Version> {
+        self.upkeep.note_written(writes.len() as u64);
         committing.written += writes.len() as u64;
         let position = self.head.applied() + 1;
         self.advance(|store| store.commit_at(self.commit_time(store, committing), position, writes, []))?;
@@ -371,7 +376,7 @@ impl<S: Storage> Shared<S> {
 
     /// Lets the next commits collect what neither an open transaction nor the promised history reads. Returns false if that
     /// is nothing.
-    fn collect(&self, position: Version) -> Result<bool> {
+    pub fn collect(&self, position: Version) -> Result<bool> {
         let watermark = self.snapshots.retire(position.saturating_sub(self.options.history));
         if watermark <= self.store.read().watermark() {
             return Ok(false);

@@ -11,6 +11,7 @@ const AUTOMATIC: &str = "SELECT indexname FROM pg_indexes WHERE indexname LIKE '
 
 fn shop() -> Database<Memory> {
     let database = Database::in_memory();
+    database.renew_statistics(None);
     let sql = "CREATE TABLE customers (id INT PRIMARY KEY, name TEXT);
         CREATE TABLE orders (id INT PRIMARY KEY, customer INT, shop INT, day INT, paid BOOL);
         INSERT INTO customers SELECT i, 'c' || i FROM generate_series(1, 200) AS g(i);

@@ -12,6 +12,7 @@ use crate::plans::Client;
 /// rise with the age, the young order most, and an order is shipped within ten days.
 fn shop() -> (Database<Memory>, Client) {
     let database = Database::in_memory();
+    database.renew_statistics(None);
     let mut client = Client(database.session());
     client.run(
         "CREATE TABLE customers (id int PRIMARY KEY, city int, country int, age int, income int);

@@ -42,7 +42,9 @@ impl Client {
 
 /// Each of 200 parts is offered by 2 of 50 suppliers, and each offer is in 6 lines.
 fn shop() -> Client {
-    let mut client = Client(Database::in_memory().session());
+    let database = Database::in_memory();
+    database.renew_statistics(None);
+    let mut client = Client(database.session());
     client.run(
         "SET dialect = postgresql;
          CREATE TABLE parts (id int PRIMARY KEY, name text, size int, since date);

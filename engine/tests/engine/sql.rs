@@ -12,6 +12,8 @@ use crate::slt;
 
 /// Runs a script. All its records must pass.
 fn run<S: Storage>(script: &str, database: &Database<S>) {
+    // Some scripts show the plans of tables without statistics.
+    database.renew_statistics(None);
     let report = slt::run(script, database);
     let failures: Vec<String> = report
         .failures

@@ -238,6 +238,9 @@ impl<S: Storage> Store<S> {
         let mut batch = Batch::default();
         for Use { key, change, .. } in uses {
             let Some(value) = change else { continue };
+            if let Some(tally) = &mut self.tally {
+                tally.note(None, &key, value.as_deref());
+            }
             if let Some(expected) = &mut commit.expected {
                 expected.take_write(&key, value.as_deref());
             }

@@ -1,14 +1,14 @@
 //! The statement with which a node collects [estimates].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Result};
-use crate::catalog::{Object, estimates};
+use crate::catalog::{Catalog, Object, estimates};
 use crate::executor::output::Output;
 use crate::names::TEMPORARY;
 use crate::syntax::ast::{Managed, Management, Node, Statement};
 use crate::types::Value;
-use engine_mvcc::Read;
+use engine_mvcc::{Read, Transaction};
 
 /// How a node asks for estimates.
 pub struct Estimates;
@@ -19,6 +19,21 @@ impl Estimates {
         let what = Managed::Estimate(prefixes.to_vec());
         let node = Node::Manage(Box::new(Management { tag: "ANALYZE".into(), is_optional: false, what }));
         Statement { node, as_of: None, locks_rows: false, calls: Vec::new() }
+    }
+
+    /// The rows that the newest statistics give each table, or 0, by its prefix. Temporary tables are left out.
+    #[doc(hidden)]
+    pub fn known_rows(txn: &dyn Transaction) -> Result<BTreeMap<Vec<u8>, u64>> {
+        let mut known = BTreeMap::new();
+        for (name, object) in Catalog::new(txn).objects(Read::Data)? {
+            if let Object::Table(table) = object
+                && !name.schema.starts_with(TEMPORARY)
+            {
+                let statistics = estimates::newest(&table, |key| Ok(txn.get(&key, Read::Data)?))?;
+                known.insert(table.whole_prefix(), statistics.map_or(0, |known| known.rows));
+            }
+        }
+        Ok(known)
     }
 
     /// The keys that the result of that statement sets or removes.

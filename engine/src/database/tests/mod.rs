@@ -19,6 +19,7 @@ mod schema_changes;
 mod sessions;
 mod settings;
 mod threads;
+mod upkeep;
 mod vacuum;
 
 use super::*;

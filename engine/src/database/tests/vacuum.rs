@@ -52,6 +52,7 @@ fn vacuum_full_shrinks_the_files_once_nobody_reads_the_past() {
 #[test]
 fn vacuum_collects_beyond_the_history() {
     let database = open(&MemDisk::new(), Engine::BTree, 1);
+    database.renew_statistics(None);
     database.session().execute(&format!("{LOAD}; DROP TABLE t; CREATE TABLE u (n INTEGER); VACUUM")).unwrap();
     assert!(database.0.store.read().storage().status().size < 2_000);
 }

@@ -79,6 +79,12 @@ pub struct Options {
     /// Whether there are the tables `parent` and `child`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     changes_schema: bool,
+    /// How many changed rows renew the statistics of a table. Without a value, none do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    analyze_rows: Option<u8>,
+    /// Without a value, the database has no clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checkpoint_interval_ms: Option<u32>,
     /// The run ends early after this much work, counted in stops at latches. Some knobs make each operation a hundred times slower.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     budget: Option<u64>,
@@ -186,6 +192,10 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let memory = if !changes_schema && chance(random, 600_000) { LEAST_MEMORY as u32 } else { 64 << 20 };
     let cache = &mut source.stream("result cache", 0);
     let result_cache_bytes = chance(cache, 300_000).then(|| 4_000 + scaled(cache, 1 << 20) as u32);
+    let upkeep = &mut source.stream("upkeep", 0);
+    let analyze_rows = chance(upkeep, 400_000).then(|| 2 + scaled(upkeep, 30) as u8);
+    let checkpoint_interval_ms =
+        (!changes_schema && chance(upkeep, 500_000)).then(|| 20 + scaled(upkeep, 2_000) as u32);
     let has_knob =
         |name: &str| !["node.", "postgres.", "raft.", "snapshot."].iter().any(|layer| name.starts_with(layer));
     let options = |drive: &Drive| Options {
@@ -198,6 +208,8 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         configurations: Configurations::default(),
         thresholds,
         changes_schema,
+        analyze_rows,
+        checkpoint_interval_ms,
         budget: overrides.ops.is_none().then_some(DRAWN_BUDGET),
     };
     let per_life = 12 + below(random, if changes_schema { 90 } else { 30 }) as usize;

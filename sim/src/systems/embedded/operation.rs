@@ -42,6 +42,8 @@ pub enum Action {
     Collect,
     /// A mark, and a CHECKPOINT that must remove the logs from before it.
     Checkpoint,
+    /// Loads a new table, which must lead to statistics and a checkpoint, and drops it.
+    Upkeep,
     /// An audit in a second session, whose transaction stays open. It reads again when the thread holds the next snapshot, or
     /// has no more operations.
     HoldSnapshot,
@@ -192,6 +194,7 @@ impl fmt::Display for Action {
             Self::Number => return f.write_str("take a number"),
             Self::Vacuum => return f.write_str("vacuum"),
             Self::Collect => return f.write_str("collect garbage"),
+            Self::Upkeep => return f.write_str("load a table, and expect upkeep"),
             Self::Checkpoint => return f.write_str("checkpoint"),
             Self::HoldSnapshot => return f.write_str("hold a snapshot"),
             Self::AuditPast => return f.write_str("audit the past"),

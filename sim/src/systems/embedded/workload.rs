@@ -36,7 +36,7 @@ pub(super) struct Workload {
 const FIXED: [(Kind, usize); 4] =
     [(Kind::Trial, 16), (Kind::Transfer, 3), (Kind::Unload, 2), (Kind::Plain(Action::Audit), 3)];
 
-const VARIED: [(Kind, usize); 12] = [
+const VARIED: [(Kind, usize); 13] = [
     (Kind::Transfer, 6),
     (Kind::Raise, 4),
     (Kind::RaiseAroundError, 2),
@@ -49,6 +49,7 @@ const VARIED: [(Kind, usize); 12] = [
     (Kind::Plain(Action::Vacuum), 1),
     (Kind::Plain(Action::Collect), 2),
     (Kind::Plain(Action::Checkpoint), 1),
+    (Kind::Plain(Action::Upkeep), 1),
 ];
 
 const FIXED_WITH_SCHEMA: [(Kind, usize); 3] = [(Kind::Edit, 28), (Kind::Build, 8), (Kind::Trial, 6)];

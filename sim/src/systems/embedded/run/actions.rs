@@ -37,6 +37,7 @@ impl Run {
             Action::Vacuum => self.ending_of(session.execute("CHECKPOINT; VACUUM FULL")),
             Action::Collect => self.ending_of(session.execute("VACUUM")),
             Action::Checkpoint => self.checkpoint(session, id),
+            Action::Upkeep => self.write(id, action, || self.expect_upkeep(database, session, id)),
             Action::HoldSnapshot => self.ending_of(self.hold_snapshot(database, held)),
             Action::AuditPast => match self.audit_past(database, session) {
                 Err(failure) if failure.is(SqlState::SNAPSHOT_TOO_OLD) => (Ending::Failed, "is too late".to_owned()),
@@ -109,11 +110,7 @@ impl Run {
     }
 
     fn checkpoint(&self, session: &mut Session<Store>, id: u64) -> (Ending, String) {
-        let logs = || {
-            let paths = self.schedule.disk().files().into_iter().map(|(path, _)| path);
-            paths.filter(|path| path.contains("/log.") || path.contains("/wal."))
-        };
-        let before: Vec<String> = logs().collect();
+        let before = self.logs();
         let marked = self.mark(session, id);
         if marked.0 != Ending::Committed {
             return marked;
@@ -122,7 +119,7 @@ impl Run {
         // A store may ignore that it cannot remove a file.
         if result.is_ok()
             && !self.machine.has_failed()
-            && let Some(log) = logs().find(|log| before.contains(log))
+            && let Some(log) = self.logs().into_iter().find(|log| before.contains(log))
         {
             self.report(broken("files", "log-kept", format!("{log} is still there after a checkpoint")));
         }

@@ -5,6 +5,7 @@
 //! begins another operation, but those that are under way must still keep their promises.
 
 mod actions;
+mod upkeep;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -161,8 +162,11 @@ impl Run {
     fn start(&self, engine: &Engine, disk: &SimDisk) {
         let mut options = DatabaseOptions { history: self.options.history.into(), ..DatabaseOptions::default() };
         options.statements.settings.memory = self.options.memory as usize;
+        options.clock = self.clock();
         let open = || -> Result<Database, Failure> {
             let database = Database::on_any(engine.open(disk)?, options)?;
+            database.renew_statistics(self.options.analyze_rows.map(u64::from));
+            database.checkpoint_every(self.checkpoint_interval())?;
             database.cache_results(self.options.result_cache_bytes.unwrap_or(0) as usize);
             let mut session = database.session();
             if !self.has_tables.get() {
