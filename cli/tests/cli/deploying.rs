@@ -139,3 +139,11 @@ fn the_pods_form_one_cluster_also_after_the_founder_has_lost_its_volume() {
     assert_eq!(status.members.iter().map(|member| member.id).collect::<Vec<_>>(), [2, 3, 4]);
     succeeds(&["backup", peer, &format!("{}/backup", pods.root), "--certificates", &secret]);
 }
+
+#[test]
+#[ignore = "needs PgBouncer, psql and pgbench"]
+fn pgbouncer_pools_sessions_and_transactions() {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../server/suites/pgbouncer");
+    let output = Command::new(script).arg(env!("CARGO_BIN_EXE_orrery")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
