@@ -238,6 +238,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn free_space(&self) -> Result<Option<u64>, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.free_space(),)*
+                }
+            }
+
             fn room_to_spill(&self) -> Result<Option<u64>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.room_to_spill(),)*

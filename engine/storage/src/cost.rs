@@ -1,7 +1,16 @@
 //! How much disk space a store needs to apply a batch.
 
+use engine_base::disk::Disk;
+
+/// What a compaction leaves free. On a disk that defers writes, one that does not fit would not fail. It would wait for ever, and
+/// so would the removals behind it.
+pub(crate) fn slack(disk: &impl Disk) -> u64 {
+    if disk.can_fall_behind() { 64 << 10 } else { 0 }
+}
+
 /// An estimate of the space that a batch takes, with the store's own log. The default is that of a store which appends batches.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// Nodes signal it to each other, so the fields are a wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Cost {
     /// For each byte of keys and values.
     pub(super) per_byte: u64,

@@ -208,6 +208,10 @@ pub trait Storage {
     fn room_to_spill(&self) -> Result<Option<u64>, Error> {
         Ok(None)
     }
+    /// The free bytes of the store's disk, if it can tell. An embedded database keeps a reserve by them.
+    fn free_space(&self) -> Result<Option<u64>, Error> {
+        self.room_to_spill()
+    }
 }
 
 /// The state of one caller of [`Storage::checkpoint_step`]. Later batches do not move its goal, so it ends beside any writer.

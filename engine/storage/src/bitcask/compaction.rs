@@ -72,7 +72,7 @@ fn install<D: Disk>(disk: &D, paths: &Paths, file: &D::File, header: FileHeader)
 impl<D: Disk> BitCask<D> {
     /// Begins a compaction if there is space for it.
     pub(super) fn try_compaction(&mut self) -> Result<(), Error> {
-        let needed = self.status().live_disk_size;
+        let needed = self.status().live_disk_size + crate::cost::slack(&self.disk);
         self.put_off = self.disk.free_space()?.is_some_and(|free| free < needed);
         if self.put_off {
             probe!("a compaction was put off because the disk is full");

@@ -347,6 +347,10 @@ impl<D: Disk> Storage for BitCask<D> {
         Ok(self.compaction.is_some())
     }
 
+    fn free_space(&self) -> Result<Option<u64>, Error> {
+        Ok(self.disk.free_space()?)
+    }
+
     /// Compacts the file, which needs space for a copy of the live pairs.
     fn shrink_step(&mut self) -> Result<Progress, Error> {
         self.current.data.check()?;

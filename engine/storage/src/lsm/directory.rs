@@ -156,7 +156,15 @@ impl<D: Disk> Directory<D> {
 
     /// Whether the disk has this many free bytes, as far as it can tell.
     pub fn has_room(&self, bytes: u64) -> Result<bool, Error> {
-        Ok(self.disk.free_space()?.is_none_or(|free| free >= bytes))
+        Ok(self.disk.free_space()?.is_none_or(|free| free >= bytes.saturating_add(crate::cost::slack(&self.disk))))
+    }
+
+    /// Fails if a part of a table would have to wait for space.
+    pub fn require_room(&self, bytes: usize) -> Result<(), Error> {
+        if self.disk.can_fall_behind() && !self.has_room(bytes as u64)? {
+            return Err(disk::Error::new("write a table to", &self.path, ErrorKind::NoSpace).into());
+        }
+        Ok(())
     }
 
     pub fn mark_closed(&self) -> Result<(), Error> {

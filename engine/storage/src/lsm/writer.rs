@@ -119,6 +119,7 @@ impl<D: Disk> Writer<D> {
             return self.end_table(directory);
         }
         if self.chunk.len() >= CHUNK.get() {
+            directory.require_room(self.chunk.len())?;
             directory.write(&draft.file, &self.chunk, draft.written)?;
             if end / WRITE_BACK > draft.written / WRITE_BACK {
                 draft.file.write_back();
@@ -144,6 +145,7 @@ impl<D: Disk> Writer<D> {
         let start = draft.written + self.chunk.len() as u64;
         // Most of the summary is the filter, which does not shrink.
         let bytes = draft.seal(&self.block, &mut Packer::new(Compression::None), &mut self.chunk);
+        directory.require_room(self.chunk.len())?;
         directory.write(&draft.file, &self.chunk, draft.written)?;
         draft.file.sync()?;
         self.block.clear();
