@@ -6,6 +6,7 @@
 //! lock        locked by the process that uses the directory
 //! control     a socket for operators, while a server runs
 //! raft/       the log
+//! reserve/    files that hold space for the time when the disk is full
 //! store/      the state that results from the log
 //! tmp/        the temporary files of statements that run now
 //! ```
@@ -374,7 +375,7 @@ impl<D: Disk> Place<D> {
             self.disk.rename(&new, DESCRIPTION)?;
             self.disk.sync_dir("")
         };
-        write().map_err(failed(&self.path))?;
+        crate::space::with_reserve(&self.disk, write).map_err(failed(&self.path))?;
         if engine::should_check!("the name of node.json is synced") {
             assert_ne!(self.disk.is_name_synced(DESCRIPTION), Some(false), "the name {DESCRIPTION} is not synced");
         }

@@ -92,12 +92,13 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         mut observer: O,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?;
-        let disk = DeferringDisk::new(disk.clone());
+        let disk = DeferringDisk::with_reserve(disk.clone()).map_err(node::Error::from)?;
         let mut node = start(description, &hub.settings.get(), plugins, &disk, hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));
         }
         node.spill_to(&files);
+        node.keep_reserve()?;
         node.expire_outcomes(OUTCOME_RETENTIONS * hub.settings.get().retention as u64);
         node.limit_wait_for_leader(LEADERLESS_TICKS);
         node.economize_reads();

@@ -31,6 +31,7 @@ mod runtime;
 pub mod script;
 mod server;
 pub mod settings;
+mod space;
 mod tls;
 mod unix;
 mod worker;

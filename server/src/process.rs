@@ -94,6 +94,9 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
             cluster::require_original(&place, &description, &own.peer, &network).await?;
         }
         let description = place.allow(fixed.compression.unwrap_or_default(), description)?;
+        if addresses.is_some() {
+            crate::space::wait_for_room(&disk, &*runtime).await?;
+        }
         place.begin_joining(&description, runtime.random()?)?;
         let (hub, messages) = Hub::new(description.id.get(), runtime, settings)?;
         let (departed, departures) = mpsc::unbounded_channel();

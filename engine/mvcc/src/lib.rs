@@ -58,6 +58,8 @@ pub use stages::{Ending, OpenStage, Stage, StageId};
 pub use store::Store;
 #[doc(hidden)]
 pub use store::{Checksum, ChecksumScan, Count, Era, Export, Head, Outgoing, Part, Stored, Written};
+#[doc(hidden)]
+pub use txn::effect::Effect;
 pub use txn::{Commit, Conflict, Txn};
 #[doc(hidden)]
 pub use unlocked::UnlockedReads;

@@ -4,6 +4,7 @@
 //! writes that [spill](super::spill) tie the transaction to its store.
 
 mod checks;
+pub(crate) mod effect;
 mod locking;
 
 use std::cell::RefCell;

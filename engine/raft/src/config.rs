@@ -76,7 +76,8 @@ impl Members {
         })
     }
 
-    pub(super) fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
+    #[doc(hidden)]
+    pub fn is_quorum(&self, agrees: impl Fn(NodeId) -> bool) -> bool {
         is_majority(&self.voters, &agrees) && (self.outgoing.is_empty() || is_majority(&self.outgoing, &agrees))
     }
 

@@ -28,6 +28,7 @@ mod notify;
 mod session;
 mod shared;
 mod snapshots;
+mod space;
 #[cfg(test)]
 mod tests;
 mod tuning;

@@ -17,6 +17,7 @@ use super::locks::Locks;
 use super::notify::Listeners;
 use super::snapshots::{Hold, Snapshots};
 use super::upkeep::Upkeep;
+use super::space::Allowance;
 use crate::disk;
 use crate::mvcc::{self, Era, Head, SpillId, Store, Time, Txn, Version, View};
 use crate::node::Abort;
@@ -114,6 +115,7 @@ pub(super) struct Committing {
     written: u64,
     /// Up to this many, the store need not be asked for its size.
     not_before: u64,
+    allowance: Allowance,
 }
 
 /// Discards the spilled writes of a transaction when it is dropped.
@@ -294,6 +296,9 @@ impl<S: Storage> Shared<S> {
     /// the caller must [publish](Shared::publish).
     pub fn commit(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
         self.remove_leftovers()?;
+        if !committing.allowance.spend(&txn) {
+            committing.allowance.renew(&txn, self.store.read().storage())?;
+        }
         let is_checked = should_check!("an embedded database commits only valid transactions", 128);
         let verdict = if is_checked { txn.validate_shared(&self.store)? } else { Ok(()) };
         let position = if txn.spill_id().is_some() {

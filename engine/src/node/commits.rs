@@ -9,10 +9,11 @@ use super::journal::GatewayEvent;
 use super::locks::{Call, Reclaim};
 use super::machine::{Applied, Machine};
 use super::protocol::ClientId;
+use super::room::Demand;
 use super::session::{Execution, Waiting};
 use super::{Error, Ready};
 use crate::encoding;
-use crate::mvcc::{Commit, StageId, Txn, View};
+use crate::mvcc::{Commit, Effect, StageId, Txn, View};
 use crate::sql::{self, Notification, Output, Signals, SqlState, Variables};
 use crate::storage::Storage;
 
@@ -36,12 +37,13 @@ pub(super) struct Request {
     existing: Option<Vec<Vec<u8>>>,
     notifications: Vec<Notification>,
     is_step: bool,
+    pub effect: Effect,
 }
 
 impl Request {
     pub fn new(client: ClientId, transaction: u64, retry: bool, output: Output, again: Option<Execution>) -> Self {
-        let (variables, reclaim, existing, notifications, is_step) = Default::default();
-        Self { client, transaction, retry, output, variables, again, reclaim, existing, notifications, is_step }
+        let (variables, reclaim, existing, notifications, is_step, effect) = Default::default();
+        Self { client, transaction, retry, output, variables, again, reclaim, existing, notifications, is_step, effect }
     }
 }
 
@@ -122,7 +124,8 @@ impl Gateway {
         let takes_locks = txn.claims().is_some();
         (request.existing, request.notifications) = (takes_locks.then(|| txn.existing()), notifications);
         request.is_step = sql::is_step(&txn);
-        if self.needs_stage(&txn) {
+        request.effect = txn.effect();
+        if self.needs_stage(&txn, request.effect) {
             request.reclaim = Reclaim::of(&txn);
             self.begin_stage(request, txn);
             return Ok(());
@@ -163,7 +166,7 @@ impl Gateway {
         if self.session(client).locker.is_involved() {
             self.journal.gateway(|| GatewayEvent::CommitsWithLocks(Arc::clone(&command)));
         }
-        self.admit(keys, &command)?;
+        self.admit(request.effect, keys, &command)?;
         let mut reclaim = request.reclaim;
         let awaits_locks = reclaim.as_mut().is_some_and(|reclaim| reclaim.holds_back(&command));
         self.session(client).waiting = Waiting::Commit { transaction, error: None, variables, again, reclaim };
@@ -179,7 +182,7 @@ impl Gateway {
     }
 
     /// Refuses a command that writes this many keys, if it is too large for the log or the disk.
-    pub(super) fn admit(&mut self, keys: usize, command: &[u8]) -> Result<(), sql::Error> {
+    pub(super) fn admit(&mut self, effect: Effect, keys: usize, command: &[u8]) -> Result<(), sql::Error> {
         let (size, limit) = (command.len(), self.options.max_commit_bytes);
         if size > limit {
             let message = format!("the transaction is too large: {size} bytes, at most {limit}");
@@ -188,23 +191,31 @@ impl Gateway {
                         under SERIALIZABLE: split the transaction";
             return Err(if self.options.stages_commits() { error.with_hint(hint) } else { error });
         }
-        self.take_space(keys, size)
+        self.take_room(Demand { effect, keys, bytes: size })
     }
 
     /// Makes sure that a command of this size, which writes this many keys, can be logged and applied, together with those
     /// that were proposed in this turn.
     pub(super) fn take_space(&mut self, keys: usize, size: usize) -> Result<(), sql::Error> {
-        let needed = size as u64 + self.space.cost.of(keys, size);
-        if !self.has_space(needed) {
-            probe!("a write was refused because the disk is full");
-            let mebibytes = (needed + SPARE_SPACE.get() as u64).div_ceil(1 << 20);
-            let hint =
-                format!("the transaction has no effect; it may need {mebibytes} MiB: free some space, and try again");
-            return Err(sql::Error::new(SqlState::DISK_FULL, "the disk of this node is full").with_hint(hint));
-        }
-        self.space.free = self.space.free.map(|free| free - needed);
-        self.space.promise(needed);
+        self.take_room(Demand { effect: Effect::Adds, keys, bytes: size })
+    }
+
+    fn take_room(&mut self, demand: Demand) -> Result<(), sql::Error> {
+        self.check_room(demand).inspect_err(|_| probe!("a write was refused because the disk is full"))?;
+        self.space.take(demand.at(self.space.cost));
         Ok(())
+    }
+
+    /// Fails unless this node and a majority of its cluster have room for a command.
+    pub(super) fn check_room(&self, demand: Demand) -> Result<(), sql::Error> {
+        if let Some(room) = self.space.room().filter(|room| !room.fits(demand)) {
+            return Err(room.refusal(demand, "the disk of this node is full".into()));
+        }
+        if self.space.peers.reports.is_empty() {
+            return Ok(());
+        }
+        // The peers have not counted what is still on its way to them.
+        self.space.peers.admit(Demand { bytes: demand.bytes + self.proposals.bytes(), ..demand })
     }
 
     /// Whether this many bytes fit on the disk, with some space to spare.

@@ -157,9 +157,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// The index up to which the log should be dropped now.
     fn next_base(&self) -> Option<Index> {
-        let margin = self.compaction.margin.filter(|margin| self.log.plain_size() / 2 > *margin)?;
+        let margin = self.compaction.margin.map(|margin| self.gateway.space.log_margin(margin));
+        let margin = margin.filter(|margin| self.log.plain_size() / 2 > *margin)?;
         let applied = self.raft.entries(self.raft.base_index() + 1, self.compaction.reported);
         let most = margin.saturating_mul(MARGINS_FOR_FOLLOWERS).max(self.machine.store().storage().status().size);
+        let most = self.gateway.space.limit_log(most, 4);
         // Without peers, nobody needs the margin.
         let margin = self.raft.members().others(self.config.id).next().map_or(0, |_| margin);
         let (unneeded, mut kept) = (self.raft.unneeded_index(), 0);
@@ -191,7 +193,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.out.messages.extend(answer.map(|answer| Message::Snapshot(Box::new(answer))));
         }
         if let Some(download) = &mut state.download
-            && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.has_space(0))
+            && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.space.allows_download())
             && let Some(request) = download.request(self.config.id, least)
         {
             let requests = request.wish_for(state.compression).into_iter().chain([request]);

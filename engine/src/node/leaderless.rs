@@ -40,32 +40,37 @@ impl Gateway {
         if self.now - patience.last_led < patience.limit_ticks {
             return Ok(());
         }
-        self.reads.forget_unconfirmed();
-        let clients: Vec<ClientId> = self.sessions.keys().copied().collect();
-        clients.into_iter().try_for_each(|client| self.give_up(client, out))
+        self.give_up_all(&no_quorum(), out)
     }
 
-    fn give_up(&mut self, client: ClientId, out: &mut Ready) -> Result<(), Error> {
+    /// Ends all requests that wait for the cluster.
+    pub(super) fn give_up_all(&mut self, cause: &sql::Error, out: &mut Ready) -> Result<(), Error> {
+        self.reads.forget_unconfirmed();
+        let clients: Vec<ClientId> = self.sessions.keys().copied().collect();
+        clients.into_iter().try_for_each(|client| self.give_up(client, cause, out))
+    }
+
+    fn give_up(&mut self, client: ClientId, cause: &sql::Error, out: &mut Ready) -> Result<(), Error> {
         let session = self.session(client);
         match &mut session.waiting {
             Waiting::Nothing | Waiting::Job(_) | Waiting::Facts(_) => {}
             Waiting::Read(execution) => {
-                let error = if execution.retry { in_doubt() } else { no_quorum() };
+                let error = if execution.retry { in_doubt(cause) } else { cause.clone() };
                 session.fail(client, error, &mut out.replies);
             }
             // If an earlier attempt may commit, these two go on to ask the log, and so end at the next tick.
-            Waiting::Locks(wait) => wait.end_with(no_quorum()),
-            Waiting::Vacuum(wait) => wait.end_with(no_quorum()),
+            Waiting::Locks(wait) => wait.end_with(cause.clone()),
+            Waiting::Vacuum(wait) => wait.end_with(cause.clone()),
             Waiting::Sequence(_) => {
                 let request = session.request;
-                self.resume((client, request), Err(no_quorum()), out)?;
+                self.resume((client, request), Err(cause.clone()), out)?;
             }
             Waiting::Stage(_) => {
                 let Request { transaction, retry, .. } = self.take_staging(client).expect("just found").request;
-                self.fail_alone(client, transaction, retry, no_quorum(), out)?;
+                self.fail_alone(client, transaction, retry, cause.clone(), out)?;
             }
             &mut Waiting::Commit { transaction, .. } => {
-                session.fail(client, in_doubt(), &mut out.replies);
+                session.fail(client, in_doubt(cause), &mut out.replies);
                 self.proposals.remove((client, transaction));
             }
         }
@@ -78,8 +83,8 @@ fn no_quorum() -> sql::Error {
         .with_hint("the statement had no effect; try another node, or see `orrery status`")
 }
 
-fn in_doubt() -> sql::Error {
-    let message = "this node cannot reach a majority of its cluster, so the outcome of the commit is unknown";
+fn in_doubt(cause: &sql::Error) -> sql::Error {
+    let message = format!("{}, so the outcome of the commit is unknown", cause.message);
     sql::Error::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, message)
         .with_hint("when the cluster is back, read the data to see whether it has committed")
 }

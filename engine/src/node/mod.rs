@@ -44,6 +44,7 @@ mod observe;
 mod options;
 mod parsed;
 pub(crate) mod past;
+mod peer_space;
 mod proposals;
 pub mod protocol;
 mod quarantine;
@@ -52,6 +53,7 @@ mod reads;
 mod repair;
 mod rescue;
 mod retention;
+pub(crate) mod room;
 mod roster;
 mod routes;
 mod sequences;
@@ -377,8 +379,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.tick_clocks();
                 self.tick_comparison()?;
                 self.tick_quarantine()?;
+                self.hold_reserve()?;
+                self.tick_peer_space()?;
                 self.check_timers();
             }
+            Input::Peer(message) if self.lacks_space_for(&message) => {}
             Input::Peer(Message::Raft(envelope)) => self.step_raft(envelope)?,
             Input::Peer(Message::Propose { from, command, .. }) => match Command::check_proposal(&command) {
                 Ok(()) => self.leader.propose(command, &mut self.raft),
@@ -418,6 +423,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// `ready`. Returns whether to call it again at once, because there is more to make durable, to read or to remove.
     pub fn ready(&mut self, ready: &mut Ready) -> Result<bool, Error> {
         self.store_base()?;
+        self.draw_on_reserve()?;
         self.out.asked = self.gateway.start_reads(&mut self.raft).map(|token| self.raft.mark(token));
         self.send_proposals();
         // Sync before messages leave: a vote or an acknowledgement that a crash can undo breaks Raft's promises.
@@ -441,6 +447,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             }
             let grace = staging::grace_ticks(entries, &self.config.raft);
             self.raft.expect_silence(grace);
+            self.draw_on_reserve()?;
             if self.awaits_space() {
                 self.appended = Some((self.raft.last_index(), self.raft.last_term()));
                 (self.out.hard_state, self.out.persisted) = (None, None);
@@ -455,6 +462,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if self.raft.unpersisted().is_none() && !self.awaits_space() {
             self.log.assert_holds(&self.raft);
             self.out.messages.extend(self.raft.drain_messages().map(Message::Raft));
+            self.withhold_entries();
         }
         // What became durable may have committed entries, whose replies go out in this turn.
         self.advance()?;
@@ -463,8 +471,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if crate::check::is_on() {
             self.check_turn()?;
         }
+        self.draw_on_reserve()?;
         let has_chores = self.do_chores()?;
         self.continue_snapshot()?;
+        self.draw_on_reserve()?;
         self.end_if_behind_peers()?;
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.

@@ -38,6 +38,11 @@ impl Proposals {
         self.open.values().filter(|proposal| proposal.sent.is_some()).map(|proposal| &proposal.command)
     }
 
+    /// The size of the commands of all transactions that wait for their outcome.
+    pub fn bytes(&self) -> usize {
+        self.open.values().map(|proposal| proposal.command.len()).sum()
+    }
+
     /// For step checks: whether a command has left at this tick or later.
     pub fn was_sent_since(&self, command: &Arc<[u8]>, since: u64) -> bool {
         self.recent.iter().rev().any(|(tick, sent)| *tick >= since && sent == command)

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::Error;
 use super::gateway::Gateway;
 use super::job::Place;
+use super::peer_space::PeerSpace;
 use super::session::{Session, Waiting};
 use super::vacuum::Vacuum;
 use crate::mvcc::{Store, Txn, Version};
@@ -73,17 +74,25 @@ impl Reports {
         self.by_node.insert(from, (report, now));
     }
 
-    /// The reports of the members that are not silent. `None` while a new leader waits for one.
-    pub fn current(&mut self, raft: &Raft, now: u64, election_ticks: u64) -> Option<Vec<ReadersReport>> {
+    /// The reports of the members that are neither silent nor stranded. `None` while a new leader waits for one.
+    pub fn current(
+        &mut self,
+        raft: &Raft,
+        now: u64,
+        election_ticks: u64,
+        space: &PeerSpace,
+    ) -> Option<Vec<ReadersReport>> {
         if self.reign.0 != raft.term() {
             self.reign = (raft.term(), now);
         }
         let is_recent = |tick: u64| now - tick < SILENCE * election_ticks;
         self.by_node.retain(|&id, (_, tick)| is_recent(*tick) && (id == raft.id() || raft.members().contains(id)));
-        let lacks_one = raft.members().others(raft.id()).any(|id| !self.by_node.contains_key(&id));
+        let lacks_one =
+            raft.members().others(raft.id()).any(|id| !self.by_node.contains_key(&id) && !space.is_stranded(id));
         if lacks_one && is_recent(self.reign.1) {
             return None;
         }
+        self.by_node.retain(|&id, _| !space.is_stranded(id));
         Some(self.by_node.values().map(|(report, _)| *report).collect())
     }
 }

@@ -142,7 +142,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
             return Ok(());
         }
         let election_ticks = u64::from(self.config.raft.election_ticks);
-        let Some(reports) = collector.reports.current(&self.raft, self.gateway.now, election_ticks) else {
+        let Some(reports) =
+            collector.reports.current(&self.raft, self.gateway.now, election_ticks, &self.gateway.space.peers)
+        else {
             return Ok(());
         };
         collector.oldest_transaction = reports.iter().filter_map(|it| it.oldest_transaction).min().unwrap_or(u64::MAX);

@@ -1,4 +1,4 @@
-//! What nodes tell each other apart from their messages: the readings of their clocks, and the checksums of their data.
+//! What nodes tell each other apart from their messages: the readings of their clocks, checksums of their data, and their free space.
 //!
 //! A node of an earlier release must understand every message, but its host skips a signal that it does not know. So a node
 //! sends one ping on each new connection, and goes on only with the peers that signal too. Signals may get lost.
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::comparison::{RoundId, Slice};
 use super::contradiction::Fingerprint;
+use super::peer_space::SpaceReport;
 use super::{Error, Node, ReplicaState};
 use crate::disk::Disk;
 use crate::mvcc::{Checksum, Time};
@@ -46,6 +47,7 @@ pub(super) enum Content {
     Compare(RoundId, Slice),
     /// `None` if the sender cannot compute it.
     Checksum(RoundId, Option<Checksum>),
+    Space(SpaceReport),
 }
 
 #[derive(Default)]
@@ -71,6 +73,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// To be called for each new connection to a peer, which may run another release than before.
     pub fn greet(&mut self, peer: NodeId) {
         self.signals.peers.remove(&peer);
+        self.gateway.space.peers.reports.insert(peer, SpaceReport::default());
         self.signals.send(peer, self.ping());
         if self.raft.role() == Role::Leader {
             self.announce_log(peer);
@@ -84,6 +87,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.signals.announced = self.raft.term();
             self.raft.members().others(self.config.id).for_each(|peer| self.announce_log(peer));
         }
+        self.report_space();
         std::mem::take(&mut self.signals.outgoing)
     }
 
@@ -98,10 +102,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 if state != ReplicaState::Sound && before.is_none_or(|(_, before)| before != state) {
                     tracing::error!(peer = from, "the data of a peer differ, so it serves no clients");
                 }
+                self.signals.send(from, Content::Space(self.gateway.space.peers.told));
                 if let Some(time) = self.clocks.own {
                     self.signals.send(from, Content::Pong { sent, time });
                 }
             }
+            Content::Space(report) => _ = self.gateway.space.peers.reports.insert(from, report),
             Content::Pong { sent, time } => self.note_clock(from, sent, time),
             Content::Log { term, entries } => self.check_fingerprints(from, term, &entries)?,
             Content::Compare(round, slice) => self.join_round(from, round, slice)?,
@@ -113,6 +119,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
     pub(super) fn tick_signals(&mut self) {
         if !self.signals.peers.is_empty() && self.gateway.now.is_multiple_of(self.election_timeouts(1)) {
             self.ping_all();
+            let since = self.gateway.now.saturating_sub(self.election_timeouts(SILENT_TIMEOUTS));
+            let is_silent = |id: &NodeId| self.signals.peers.get(id).is_some_and(|(heard, _)| *heard < since);
+            self.gateway.space.peers.reports.retain(|id, _| !is_silent(id));
         }
     }
 

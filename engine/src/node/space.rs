@@ -3,20 +3,29 @@
 //! A gateway refuses a commit unless the disk has space to log and apply it, by the store's [`Cost`]. Garbage collection waits
 //! for space too. Others can still take the space, and a node needs some to start. On a
 //! [`DeferringDisk`](crate::disk::DeferringDisk) these changes then wait in memory, and the node promises nothing that
-//! depends on them. On any other disk the node ends. So does a node with peers: it could neither vote nor ask for a read
-//! index without a durable log, and its clients are better served by the others.
+//! depends on them. On any other disk the node ends.
+//!
+//! A node with peers can neither vote nor ask for a read index while changes wait. If it [keeps a reserve](Node::keep_reserve), it
+//! seldom comes to that, and is then *mute*: it sends and takes no message of Raft until there is space. Without one it ends.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::idle::Activity;
+use super::peer_space::PeerSpace;
+use super::room::{Demand, LARGEST_COPY, Room};
 use super::temporary::Usage;
 use super::{Error, Node};
 use crate::disk::{self, Disk, ErrorKind};
-use crate::mvcc::Txn;
+use crate::mvcc::{Effect, Txn};
 use crate::raft::{Index, Payload, Term};
 use crate::sql::{self, SqlState};
 use crate::storage::{Cost, Storage};
+
+/// With more free space, the files of the reserve hold only what a start needs.
+const AMPLE_SPACE: u64 = 1 << 30;
+/// A lack of space does not cut the log to less.
+const LEAST_MARGIN: u64 = 16 << 10;
 
 /// The space of a node's disk, as its gateway counts it.
 #[derive(Default)]
@@ -37,6 +46,12 @@ pub(super) struct Space {
     data: u64,
     /// `None` if jobs have no temporary files.
     pub temporary: Option<Arc<Usage>>,
+    /// See [`Node::keep_reserve`].
+    pub keeps_reserve: bool,
+    reserve: u64,
+    /// The disk as it was measured last, without what commits under way may take.
+    pub measured: Option<Room>,
+    pub peers: PeerSpace,
 }
 
 impl Space {
@@ -54,8 +69,31 @@ impl Space {
         Ok(())
     }
 
+    /// `None` if the disk cannot tell.
+    pub fn room(&self) -> Option<Room> {
+        self.free.map(|free| Room { free, reserve: self.reserve, cost: self.cost })
+    }
+
+    /// Whether a snapshot may take more of the disk. Its installation begins with removals.
+    pub fn allows_download(&self) -> bool {
+        self.room().is_none_or(|room| room.fits(Demand { effect: Effect::Deletes, keys: 0, bytes: 0 }))
+    }
+
+    /// Cuts a number of bytes that the log may keep to a part of the free space.
+    pub fn limit_log(&self, bytes: u64, parts: u64) -> u64 {
+        let room = self.measured.filter(|_| self.keeps_reserve);
+        room.map_or(bytes, |room| bytes.min(LEAST_MARGIN.max(room.free / parts)))
+    }
+
+    /// How many bytes of applied entries the log keeps, if the host wants so many.
+    pub fn log_margin(&self, wanted: u64) -> u64 {
+        let for_peers = if self.peers.is_any_stranded() { LEAST_MARGIN.max(self.data / 8) } else { wanted };
+        self.limit_log(wanted.min(for_peers), 16)
+    }
+
     /// Keeps space for a commit, also from temporary files.
-    pub fn promise(&mut self, bytes: u64) {
+    pub fn take(&mut self, bytes: u64) {
+        self.free = self.free.map(|free| free - bytes);
         self.promised += bytes;
         if let Some(usage) = &self.temporary {
             usage.promised.fetch_add(bytes, Relaxed);
@@ -73,6 +111,43 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.gateway.space.max_data = bytes;
     }
 
+    /// Lets the node keep some space for the statements that free space, and for its own work. Its disk should
+    /// [hold that reserve](crate::disk::DeferringDisk::with_reserve). A full disk then ends no node, even if it has peers.
+    pub fn keep_reserve(&mut self) -> Result<(), Error> {
+        let space = &mut self.gateway.space;
+        (space.keeps_reserve, space.is_current, space.knows_store) = (true, false, false);
+        self.measure_space()?;
+        self.hold_reserve()
+    }
+
+    /// The bytes that the node can still write, with its reserve. `None` if the disk cannot tell.
+    pub fn free_space(&self) -> Option<u64> {
+        self.gateway.space.measured.map(|room| room.free)
+    }
+
+    /// Whether the disk is too full for an ordinary write, or to follow the cluster.
+    pub fn is_disk_full(&self) -> bool {
+        self.gateway.space.measured.is_some_and(Room::is_full) || self.is_stranded()
+    }
+
+    /// Keeps the reserve from other programs, the more of it the fuller the disk is.
+    pub(super) fn hold_reserve(&self) -> Result<(), Error> {
+        let Some(room) = self.gateway.space.measured.filter(|room| room.reserve > 0) else { return Ok(()) };
+        let most = (AMPLE_SPACE.saturating_sub(room.free) / 8).clamp(1, LARGEST_COPY);
+        Ok(self.disk.hold_reserve(room.reserve.min(most))?)
+    }
+
+    /// Gives the reserve to the changes that have found no space.
+    pub(super) fn draw_on_reserve(&self) -> Result<(), Error> {
+        if self.gateway.space.keeps_reserve { Ok(self.disk.catch_up()?) } else { Ok(()) }
+    }
+
+    /// Whether the node has peers, and changes that wait for space.
+    #[doc(hidden)]
+    pub fn is_mute(&self) -> bool {
+        self.disk.is_behind() && !self.is_alone()
+    }
+
     /// Finds out what the disk has left, at the start of a turn.
     pub(super) fn measure_space(&mut self) -> Result<(), Error> {
         self.disk.catch_up()?;
@@ -85,7 +160,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if let Some(usage) = &self.gateway.space.temporary {
             usage.promised.store(promised, Relaxed);
         }
-        let free = self.disk.free_space()?.map(|free| free.saturating_sub(promised));
+        let on_disk = self.disk.free_space()?;
+        let free = on_disk.map(|free| free.saturating_sub(promised));
         let knows_store = std::mem::replace(&mut self.gateway.space.knows_store, true);
         if knows_store && self.activity == Activity::Idle && free == self.gateway.space.free {
             return Ok(());
@@ -93,11 +169,18 @@ impl<D: Disk, S: Storage> Node<D, S> {
         // Garbage collection and commits share the space.
         let for_collection = self.machine.replace(|store| {
             self.gateway.space.cost = store.storage().cost();
-            self.gateway.space.data = store.storage().status().size;
+            let status = store.storage().status();
+            self.gateway.space.data = status.size;
+            if self.gateway.space.keeps_reserve {
+                self.gateway.space.reserve = Room::reserve_for(&status, self.gateway.space.cost);
+            }
             store.note_free_space(free);
             store.limit_collection(free.map(|free| free / 2))
         });
-        self.gateway.space.free = free.map(|free| free - for_collection);
+        let space = &mut self.gateway.space;
+        // A reserve is there for the collection too.
+        space.free = free.map(|free| free - for_collection.saturating_sub(space.reserve));
+        space.measured = on_disk.map(|free| Room { free, reserve: space.reserve, cost: space.cost });
         Ok(())
     }
 
@@ -122,12 +205,12 @@ impl<D: Disk, S: Storage> Node<D, S> {
             return false;
         }
         let entries = self.raft.unpersisted().map_or(&[][..], |unpersisted| unpersisted.entries);
-        entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
+        self.is_mute() || entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
     }
 
-    /// Ends a node with peers whose changes wait for space, before the messages of its turn can leave.
+    /// Ends a node with peers and no reserve whose changes wait for space, before the messages of its turn can leave.
     pub(super) fn end_if_behind_peers(&self) -> Result<(), Error> {
-        if self.disk.is_behind() && !self.is_alone() {
+        if self.is_mute() && !self.gateway.space.keeps_reserve {
             return Err(disk::Error::new("write", "the log or the store", ErrorKind::NoSpace).into());
         }
         Ok(())

@@ -25,10 +25,11 @@ use super::commits::{Request, unencodable};
 use super::gateway::Gateway;
 use super::machine::Machine;
 use super::protocol::ClientId;
+use super::room::Demand;
 use super::session::Waiting;
 use super::{Error, Node, Ready};
 use crate::disk::Disk;
-use crate::mvcc::{Outgoing, StageId, Txn, Version};
+use crate::mvcc::{Effect, Outgoing, StageId, Txn, Version};
 use crate::raft::{self, Entry, Role};
 use crate::sql::{self, Failure, SqlState};
 use crate::storage::{self, Storage};
@@ -85,8 +86,19 @@ impl Staging {
 pub(super) struct Progress(BTreeMap<StageId, (u64, u64)>);
 
 impl Gateway {
-    pub(super) fn needs_stage(&self, txn: &Txn) -> bool {
-        txn.spill_id().is_some() || self.options.stages_commits() && txn.is_larger_than(self.options.part_bytes(0))
+    pub(super) fn needs_stage(&self, txn: &Txn, effect: Effect) -> bool {
+        txn.spill_id().is_some() || self.options.stages_commits() && txn.is_larger_than(self.part_bytes(0, effect))
+    }
+
+    /// The size of a part. On a full disk, removals go in parts that fit, because a B+ tree can free its log between them.
+    fn part_bytes(&self, number: u64, effect: Effect) -> usize {
+        let most = self.options.part_bytes(number);
+        if effect == Effect::Adds || !self.space.keeps_reserve {
+            return most;
+        }
+        // No key of a row has less than four bytes.
+        let fits = |&bytes: &usize| self.check_room(Demand { effect, keys: bytes / 4 + 1, bytes: 2 * bytes }).is_ok();
+        std::iter::successors(Some(most), |bytes| (*bytes > 1).then_some(bytes / 2)).find(fits).unwrap_or(most)
     }
 
     /// The first part leaves with [`Gateway::continue_stages`].
@@ -166,7 +178,7 @@ impl Gateway {
         is_aborted: bool,
         machine: &Machine<S>,
     ) -> Result<(), Failure> {
-        let bytes = self.options.part_bytes(staging.outgoing.parts());
+        let bytes = self.part_bytes(staging.outgoing.parts(), staging.request.effect);
         let part = if is_aborted { None } else { machine.store_to_spill().next_part(&mut staging.outgoing, bytes)? };
         let Some(part) = part else {
             let Staging { request, outgoing, .. } = *staging;
@@ -179,7 +191,7 @@ impl Gateway {
         let (Request { client, transaction, .. }, keys) = (&staging.request, part.writes.len());
         let key @ (client, _) = (*client, *transaction);
         let command = Command::Stage(part).encode().map_err(|error| unencodable(&error))?;
-        self.admit(keys, &command)?;
+        self.admit(staging.request.effect, keys, &command)?;
         self.proposals.add(key, command, self.now);
         self.session(client).waiting = Waiting::Stage(staging);
         Ok(())

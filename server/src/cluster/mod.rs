@@ -242,8 +242,10 @@ impl<D: Disk> Cluster<D> {
     /// Sends the messages of a turn, and the signals since the last one.
     pub fn send(&mut self, signals: Vec<(NodeId, node::Signal)>, messages: &[Message]) -> Result<(), Error> {
         if std::mem::take(&mut self.is_dirty) {
-            self.store()?;
+            self.is_dirty = !crate::space::fits(self.store())?;
         }
+        // The node promises nothing to a peer that it could forget.
+        let messages = if self.is_dirty { &[] } else { messages };
         for (to, signal) in signals {
             self.signal(to, &Signal::Node(signal));
         }

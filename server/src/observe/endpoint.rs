@@ -91,6 +91,7 @@ fn answer(request: &Request, hub: &Hub) -> (u16, &'static str, String) {
         Some(path @ ("/health" | "/ready")) => match ask(hub) {
             None => plain(503, "the node does not answer"),
             Some(_) if path == "/health" => plain(200, "ok"),
+            Some(Figures { is_disk_full: true, .. }) => plain(503, "not ready: the disk is full"),
             Some(Figures { node, .. }) if node.is_ready => plain(200, "ready"),
             Some(Figures { node, .. }) if node.differs() => {
                 plain(503, "not ready: the data of the node differ from those of its peers")

@@ -18,6 +18,9 @@ pub(crate) struct Figures {
     pub lsm: Option<storage::LsmUse>,
     pub turns: Histogram,
     pub syncs: Histogram,
+    /// `None` if the file system does not tell.
+    pub free_space: Option<u64>,
+    pub is_disk_full: bool,
 }
 
 impl Figures {
@@ -31,6 +34,8 @@ impl Figures {
             lsm: store.storage().lsm_use(),
             turns: turns.cpu_seconds.clone(),
             syncs: turns.sync_seconds.clone(),
+            free_space: node.free_space(),
+            is_disk_full: node.is_disk_full(),
         }
     }
 }

@@ -126,6 +126,10 @@ pub(super) fn text(counters: &Counters, sessions: &[Activity], figures: Option<&
     if let Some(figures) = figures {
         register_node(registry, &figures.node);
         register_store(registry, figures);
+        gauge(registry, "disk_full", "Whether the disk is too full for ordinary writes", figures.is_disk_full.into());
+        if let Some(free) = figures.free_space {
+            gauge(registry, "disk_free_bytes", "The bytes that the node can still write, with its reserve", free);
+        }
         registry.register("turn_cpu_seconds", "The CPU time of each turn of the node's thread", figures.turns.clone());
         let help = "The time to write, sync and apply each batch of log entries";
         registry.register("sync_duration_seconds", help, figures.syncs.clone());

@@ -11,6 +11,7 @@ mod encrypted;
 mod memory;
 #[cfg(unix)]
 mod os;
+mod reserve;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,8 @@ pub use encrypted::{
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
+#[doc(hidden)]
+pub use reserve::Reserve;
 #[doc(hidden)]
 pub use tail::{Content, TailCheck, places_of_header};
 pub use writing::{Extent, Writing};
@@ -88,6 +91,11 @@ pub trait Disk: Clone + 'static {
     }
     /// Performs as many of the changes that [wait](Disk::is_behind) as there is space for.
     fn catch_up(&self) -> Result<(), Error> {
+        Ok(())
+    }
+    /// Does a step towards keeping so many bytes from other programs. They still count as [free](Disk::free_space), and changes
+    /// get them when nothing else is left. A disk may ignore this.
+    fn hold_reserve(&self, _bytes: u64) -> Result<(), Error> {
         Ok(())
     }
 }

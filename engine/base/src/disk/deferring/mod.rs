@@ -12,6 +12,8 @@
 //! So the disk below always holds a prefix of the operations, as after a crash, and recovery needs no new rule. But a sync
 //! that waits has made nothing durable: the user must ask [`Disk::is_behind`] before it promises anything.
 //!
+//! With a [reserve](DeferringDisk::with_reserve), changes wait only when that is used up.
+//!
 //! A [dry run](DeferringDisk::dry_run) keeps all changes in memory for ever. Tools use it to open a database without
 //! changing it.
 
@@ -24,7 +26,7 @@ use std::sync::{Arc, Weak};
 pub use self::file::DeferringFile;
 use self::file::{Inode, SharedInode};
 use self::shadow::Shadow;
-use super::{Disk, Error, ErrorKind, File as _, parent};
+use super::{Disk, Error, ErrorKind, File as _, Reserve, parent};
 use crate::latch::Latch;
 
 /// A disk on which no change fails for lack of space. Clones share the changes that wait. A node's log and store must use
@@ -32,11 +34,12 @@ use crate::latch::Latch;
 pub struct DeferringDisk<D: Disk> {
     disk: D,
     state: Arc<Latch<State<D::File>>>,
+    reserve: Option<Arc<Latch<Reserve<D>>>>,
 }
 
 impl<D: Disk> Clone for DeferringDisk<D> {
     fn clone(&self) -> Self {
-        Self { disk: self.disk.clone(), state: Arc::clone(&self.state) }
+        Self { disk: self.disk.clone(), state: Arc::clone(&self.state), reserve: self.reserve.clone() }
     }
 }
 
@@ -107,6 +110,22 @@ impl<D: Disk> DeferringDisk<D> {
         Self::with(disk, false)
     }
 
+    /// A disk that can [hold a reserve](Disk::hold_reserve), in the directory `reserve`. [`Disk::catch_up`] draws on it.
+    pub fn with_reserve(disk: D) -> Result<Self, Error> {
+        let mut reserve = Reserve::open(disk.clone())?;
+        reserve.drop_incomplete()?;
+        Ok(Self { reserve: Some(Arc::new(Latch::new(reserve))), ..Self::new(disk) })
+    }
+
+    fn reserved(&self) -> u64 {
+        self.reserve.as_ref().map_or(0, |reserve| reserve.read().bytes())
+    }
+
+    /// Catches up at once, if the reserve can pay for that.
+    fn draw_on_reserve(&self) -> Result<(), Error> {
+        if self.reserved() > 0 { self.catch_up() } else { Ok(()) }
+    }
+
     /// A disk that only reads and locks the files of `disk`. All changes stay in memory.
     pub fn dry_run(disk: D) -> Self {
         Self::with(disk, true)
@@ -114,7 +133,7 @@ impl<D: Disk> DeferringDisk<D> {
 
     fn with(disk: D, is_dry_run: bool) -> Self {
         let (queue, names, shadowed, open) = Default::default();
-        Self { disk, state: Arc::new(Latch::new(State { is_dry_run, queue, names, shadowed, open })) }
+        Self { disk, state: Arc::new(Latch::new(State { is_dry_run, queue, names, shadowed, open })), reserve: None }
     }
 
     fn has(&self, state: &State<D::File>, path: &str) -> Result<bool, Error> {
@@ -251,7 +270,8 @@ impl<D: Disk> Disk for DeferringDisk<D> {
     }
 
     fn free_space(&self) -> Result<Option<u64>, Error> {
-        if self.is_behind() { Ok(Some(0)) } else { self.disk.free_space() }
+        self.draw_on_reserve()?;
+        if self.is_behind() { Ok(Some(0)) } else { Ok(self.disk.free_space()?.map(|free| free + self.reserved())) }
     }
 
     fn lock(&self, path: &str) -> Result<Self::Lock, Error> {
@@ -265,6 +285,13 @@ impl<D: Disk> Disk for DeferringDisk<D> {
         self.disk.salt()
     }
 
+    fn hold_reserve(&self, bytes: u64) -> Result<(), Error> {
+        match &self.reserve {
+            Some(reserve) if !self.is_behind() => reserve.write().resize(bytes),
+            _ => Ok(()),
+        }
+    }
+
     fn can_fall_behind(&self) -> bool {
         !self.state.read().is_dry_run
     }
@@ -274,13 +301,15 @@ impl<D: Disk> Disk for DeferringDisk<D> {
     }
 
     fn catch_up(&self) -> Result<(), Error> {
-        if !self.is_behind() || self.disk.free_space()? == Some(0) {
+        if !self.is_behind() || self.reserved() == 0 && self.disk.free_space()? == Some(0) {
             return Ok(());
         }
         let mut state = self.state.write();
         while let Some(change) = state.queue.front() {
-            if !self.perform(change)? {
-                return Ok(());
+            while !self.perform(change)? {
+                if !self.reserve.as_ref().map_or(Ok(false), |reserve| reserve.write().release())? {
+                    return Ok(());
+                }
             }
             state.queue.pop_front();
         }
