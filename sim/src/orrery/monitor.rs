@@ -55,8 +55,13 @@ pub fn before_sync(monitor: &mut Monitor, raft: &Raft) -> Result<(), Violation> 
     if raft.is_recovering() { Ok(()) } else { monitor.reinstated(id) }
 }
 
-pub fn after_sync(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &SimDisk) -> Result<(), Violation> {
-    let id = usize::from(raft.id());
+pub fn after_sync<D: Disk, S: Storage>(
+    monitor: &mut Monitor,
+    node: &Node<D, S>,
+    ready: &Ready,
+    disk: &SimDisk,
+) -> Result<(), Violation> {
+    let (id, raft) = (usize::from(node.id()), node.raft());
     if let Some(state) = ready.hard_state {
         monitor.wrote(id, hard_state(state));
     }
@@ -66,7 +71,10 @@ pub fn after_sync(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &SimD
     if let Some((first, last)) = ready.persisted {
         report_entries(monitor, raft, first, last)?;
     }
-    report_role(monitor, raft)?;
+    // A term or a vote that waits for space was told to nobody, and a crash may undo it.
+    if !node.is_mute() || raft.unpersisted().is_none_or(|unpersisted| unpersisted.hard_state.is_none()) {
+        report_role(monitor, raft)?;
+    }
     report_messages(monitor, raft, ready, disk)?;
     if !ready.applied.is_empty() {
         monitor.committed(id, raft.commit_index())?;
@@ -74,7 +82,7 @@ pub fn after_sync(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &SimD
     for (index, decided) in &ready.applied {
         monitor.applied(id, *index, Decided::digest(decided.as_ref()))?;
     }
-    if raft.lacks_state() {
+    if raft.lacks_state() && !node.is_mute() {
         monitor.restored(id, raft.base_index(), raft.last_index())?;
     }
     // Messages wait while there is more to sync, so the step goes on in the next turn.

@@ -215,7 +215,7 @@ impl Process {
     /// Judges a turn, before its output leaves.
     pub fn check(&mut self, disk: &SimDisk, monitor: &mut Monitor, model: &mut Model) -> Result<(), Broken> {
         let node = &self.node;
-        monitor::after_sync(monitor, node.raft(), &self.ready, disk)?;
+        monitor::after_sync(monitor, node, &self.ready, disk)?;
         model.follow(node)?;
         if std::mem::replace(&mut self.lock_steps, node.lock_steps()) != node.lock_steps() {
             locks::check(node)?;

@@ -129,7 +129,8 @@ impl Machine {
             _ => return false,
         };
         match cause.kind {
-            ErrorKind::NoSpace => self.was_full.get(),
+            // Only a new node may give up, while it creates its directory.
+            ErrorKind::NoSpace => self.was_full.get() && self.id.get().is_none(),
             _ => self.disk_errors() > earlier_errors || !self.health.is_intact(),
         }
     }

@@ -28,6 +28,7 @@ mod record;
 mod rest;
 mod run;
 mod scenario;
+mod space;
 mod sql;
 mod stores;
 mod trials;

@@ -119,7 +119,7 @@ impl Observer<Files> for ProcessObserver {
     }
 
     fn after_sync(&mut self, node: &Node, ready: &Ready) {
-        self.report(|monitor| monitor::after_sync(monitor, node.raft(), ready, &self.machine.disk));
+        self.report(|monitor| monitor::after_sync(monitor, node, ready, &self.machine.disk));
         if self.lock_steps != node.lock_steps() {
             self.lock_steps = node.lock_steps();
             self.judge(locks::check(node));

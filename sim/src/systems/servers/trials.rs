@@ -78,6 +78,8 @@ pub enum Trial {
     Copies,
     /// A member that starts on an empty directory does not go on as a second cluster.
     EmptyFounder,
+    /// Full nodes refuse writes, start, answer reads, and can be emptied. A majority with room goes on without them.
+    SmallDisks,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
@@ -104,6 +106,7 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::Replacement, "replacement", 400_000),
     (Trial::Copies, "copies", 300_000),
     (Trial::EmptyFounder, "empty-founder", 350_000),
+    (Trial::SmallDisks, "small-disks", 450_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -176,6 +179,7 @@ impl Trial {
             Self::Blocker => blocker(world, &machine).await,
             Self::Statistics => statistics(world, &machine).await,
             Self::Checkpoint => super::checkpoints::hold(world, &machine).await,
+            Self::SmallDisks => super::space::hold(world).await,
             Self::Vacuum => vacuum(world, &machine).await,
             Self::OldImage => odd_node::old_image(world).await,
             Self::Divergence => odd_node::divergence(world, &machine).await,

@@ -1,0 +1,198 @@
+//! The trial of small disks.
+//!
+//! 1. Some machines get small disks of unequal sizes. A client inserts until it is refused, or until only a minority is full.
+//! 2. Another program may take the last byte of these disks, and their servers may be killed and started again.
+//! 3. Each node must answer with all rows that were acknowledged, and no others. Only a full minority may refuse to.
+//! 4. The client empties the table. Space must return, and writes must work again.
+//!
+//! No server may end meanwhile, which `machines` sees to.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::sql::SqlState;
+use madsim::time::sleep;
+use server::directory::STORE;
+
+use super::machines::{Machine, World};
+use super::run::settle;
+use super::sql::Connection;
+use super::trials::{Broken, require};
+use crate::systems::mixed::Failure;
+
+/// More than any reserve of a run.
+const AMPLE: u64 = 64 << 20;
+/// The bytes of a row, which compression does not shorten.
+const ROW: u64 = 8_000;
+/// The rows from before the disks are small. Without them, the refusal could come before there is anything to free.
+const FIRST_ROWS: u64 = 12;
+/// More than the smallest disk can take.
+const MOST_ROWS: u64 = 250;
+/// For reserves to grow, for signals to arrive, and for a full leader to hand over.
+const MOMENT: Duration = Duration::from_millis(700);
+
+pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
+    // The stage of a gateway that has crashed holds the watermark until the leader abandons it.
+    world.judge_at_rest().await?;
+    if world.members().len() == 1 && world.below(2) == 0 {
+        world.start(&world.add_machine(false));
+    }
+    settle(world).await?;
+    let mut small = world.members();
+    let members = small.len();
+    small.rotate_left(world.below(members));
+    // Mostly just so many that the others are no majority.
+    let count = if world.below(2) == 0 { members.div_ceil(2) } else { [1, 1, members][world.below(3)] };
+    let large = small.split_off(count);
+    let mut table = Table { world, gateway: Rc::clone(large.first().unwrap_or(&small[0])), rows: 0 };
+    table.run("CREATE TABLE filler (k int PRIMARY KEY, v text)").await?;
+    if large.len() > members / 2 {
+        full_minority(&mut table, &small).await?;
+    } else {
+        full_majority(&mut table, &small).await?;
+    }
+    world.heal();
+    for machine in world.members() {
+        let has_caught_up = world.within(20, async || table.count_on(&machine).await.is_ok()).await;
+        require(has_caught_up, || format!("m{} has room again, and still answers no read", machine.number))?;
+        table.check_on(&machine).await?;
+    }
+    sleep(MOMENT).await;
+    table.insert(1).await?;
+    Ok(table.run("DROP TABLE filler").await?)
+}
+
+/// The others go on, whether the leader is among the full nodes or not.
+async fn full_minority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(), Broken> {
+    let world = table.world;
+    // These disks fill before their nodes could build a reserve.
+    for machine in small {
+        leave_free(world, machine, [0, 100_000, 1_000_000][world.below(3)]);
+    }
+    table.wait_for_other_leader(small).await?;
+    table.insert(4).await?;
+    for machine in small {
+        match table.count_on(machine).await {
+            Err(failure) if is_refusal(&failure) => {}
+            count => table.check(machine, &count?)?,
+        }
+    }
+    Ok(())
+}
+
+async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(), Broken> {
+    let world = table.world;
+    table.insert(FIRST_ROWS).await?;
+    for machine in small {
+        leave_free(world, machine, AMPLE);
+    }
+    sleep(MOMENT).await;
+    let spare = world.scenario.environment.knobs.get("node.spare_space").map_or(1 << 20, |bytes| *bytes as u64);
+    for machine in small {
+        leave_free(world, machine, (spare + world.below(300_000) as u64).saturating_sub(200_000));
+    }
+    table.fill().await?;
+    let is_crowded = world.below(3) > 0;
+    for machine in small {
+        if world.below(3) > 0 {
+            machine.kill();
+        }
+        if is_crowded {
+            leave_free(world, machine, 0);
+        }
+    }
+    settle(world).await?;
+    sleep(MOMENT).await;
+    for machine in world.members() {
+        table.check_on(&machine).await?;
+    }
+    let before: Vec<u64> = small.iter().map(|machine| store_size(machine)).collect();
+    let removal = ["DROP TABLE filler", "TRUNCATE filler", "DELETE FROM filler"][world.below(3)];
+    for sql in [removal, "VACUUM FULL"] {
+        table.run(sql).await.map_err(|failure| Broken(format!("on a full disk, {sql} has got {failure}")))?;
+    }
+    table.rows = 0;
+    for (machine, before) in small.iter().zip(before) {
+        let has_shrunk = world.within(10, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
+        require(has_shrunk, || {
+            format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
+        })?;
+    }
+    world.heal();
+    sleep(MOMENT).await;
+    Ok(table.run("CREATE TABLE IF NOT EXISTS filler (k int PRIMARY KEY, v text)").await?)
+}
+
+fn leave_free(world: &World, machine: &Machine, bytes: u64) {
+    world.record.note(format!("the disk of m{} has {bytes} bytes left", machine.number));
+    machine.was_full.set(true);
+    machine.disk.set_capacity(Some(machine.disk.used() + bytes));
+}
+
+fn store_size(machine: &Machine) -> u64 {
+    machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum()
+}
+
+fn is_refusal(failure: &Failure) -> bool {
+    failure.state() == Some(SqlState::DISK_FULL)
+}
+
+/// The table that fills the disks, and its client.
+struct Table<'w> {
+    world: &'w Rc<World>,
+    gateway: Rc<Machine>,
+    /// How many were acknowledged.
+    rows: u64,
+}
+
+impl Table<'_> {
+    /// A full leader can hand over at any time, and the locks of a statement go with it.
+    async fn run(&self, sql: &str) -> Result<(), Failure> {
+        let mut connection = Connection::open(self.world, &self.gateway).await?;
+        match connection.query(sql).await {
+            Err(failure) if failure.state() == Some(SqlState::SERIALIZATION_FAILURE) => connection.query(sql).await,
+            answer => answer,
+        }
+        .map(drop)
+    }
+
+    async fn insert(&mut self, rows: u64) -> Result<(), Failure> {
+        for row in self.rows..self.rows + rows {
+            let text = format!("string_agg(md5(({row} * {ROW} + k)::text), '') FROM generate_series(1, {ROW} / 32) k");
+            self.run(&format!("INSERT INTO filler SELECT {row}, {text}")).await?;
+            self.rows += 1;
+        }
+        Ok(())
+    }
+
+    async fn fill(&mut self) -> Result<(), Broken> {
+        match self.insert(MOST_ROWS).await {
+            Err(failure) if is_refusal(&failure) => Ok(()),
+            Err(failure) => Err(Broken(format!("while no majority has room, a write has got {failure}"))),
+            Ok(()) => Err(Broken(format!("disks with hardly more than their reserve have taken {MOST_ROWS} rows"))),
+        }
+    }
+
+    async fn wait_for_other_leader(&self, full: &[Rc<Machine>]) -> Result<(), Broken> {
+        let has_room = |leader: Rc<Machine>| full.iter().all(|machine| machine.number != leader.number);
+        let has_moved = self.world.within(10, async || self.world.leader().await.is_some_and(has_room)).await;
+        sleep(MOMENT).await;
+        require(has_moved, || "a full node keeps the lead, although a majority has room".into())
+    }
+
+    async fn count_on(&self, machine: &Machine) -> Result<Vec<String>, Failure> {
+        Connection::open(self.world, machine).await?.query("SELECT count(*) FROM filler").await
+    }
+
+    async fn check_on(&self, machine: &Machine) -> Result<(), Broken> {
+        let unread = |failure| Broken(format!("beside full disks, a read on m{} has got {failure}", machine.number));
+        self.check(machine, &self.count_on(machine).await.map_err(unread)?)
+    }
+
+    fn check(&self, machine: &Machine, count: &[String]) -> Result<(), Broken> {
+        let (number, rows) = (machine.number, self.rows);
+        require(count == [rows.to_string()], || {
+            format!("m{number} counts {count:?} rows, and {rows} were acknowledged")
+        })
+    }
+}
