@@ -39,7 +39,7 @@ pub fn store(
     plugins: &Plugins,
 ) -> anyhow::Result<Copied> {
     require_empty(to)?;
-    let source = directory::files(from, keys.old.as_ref())?;
+    let source = directory::files_to_read(from, keys.old.as_ref())?;
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
     settings.engine.get_or_insert(old_engine);
     let old = AnyStorage::open_with(DeferringDisk::dry_run(source.clone()), store, old_engine, plugins.engines())?;

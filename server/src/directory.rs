@@ -82,7 +82,15 @@ pub type Files = EncryptedDisk<OsDisk>;
 
 /// The files of an existing directory. Changes nothing, and fails unless the key is that of the directory.
 pub fn files(path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
-    let disk = OsDisk::new(path.into());
+    unlock(OsDisk::new(path.into()), path, key)
+}
+
+/// Like [`files`], for a caller that only reads. The directory may be read-only.
+pub fn files_to_read(path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
+    unlock(OsDisk::read_only(path.into()), path, key)
+}
+
+fn unlock(disk: OsDisk, path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
     if key.is_some() && !disk::is_encrypted(&disk).map_err(failed(path))? {
         return Err(Error::Key { path: path.into(), reason: KeyError::NotEncrypted });
     }
@@ -238,7 +246,7 @@ pub(crate) fn start_dry(
     key: Option<&EncryptionKey>,
     plugins: &Plugins,
 ) -> Result<(crate::host::HostNode<Files>, Option<disk::OsLock>), crate::Error> {
-    let place = Place { disk: DeferringDisk::dry_run(files(path, key)?), path: path.into() };
+    let place = Place { disk: DeferringDisk::dry_run(files_to_read(path, key)?), path: path.into() };
     let lock = lock(path, &place.disk)?;
     let seed = real::runtime().random()?;
     let node = crate::host::start(&place.read()?, &Settings::default(), plugins, &place.disk, seed, &mut ())?;

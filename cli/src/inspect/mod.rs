@@ -73,7 +73,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     };
     let key = key.read()?;
     // Opening a store recovers it, which must not change its files.
-    let disk = DeferringDisk::dry_run(directory::files(directory, key.as_ref())?);
+    let disk = DeferringDisk::dry_run(directory::files_to_read(directory, key.as_ref())?);
     let checks = *check || svg.is_some();
     if checks && content == Content::Node {
         directory::check_start(directory, key.as_ref(), plugins)

@@ -47,12 +47,23 @@ pub struct OsDisk {
     /// Whether the warning about directories that cannot be synced was logged.
     warned: Arc<AtomicBool>,
     sync: SyncMode,
+    is_read_only: bool,
 }
 
 impl OsDisk {
     /// Uses an existing directory as the root.
     pub fn new(root: PathBuf) -> Self {
-        Self { root: Arc::new(root), warned: Arc::default(), sync: SyncMode::Full }
+        Self { root: Arc::new(root), warned: Arc::default(), sync: SyncMode::Full, is_read_only: false }
+    }
+
+    /// Like [`OsDisk::new`], but needs no permission to write, and refuses each change. Its locks keep out only those who
+    /// write. A store can be opened on a [dry run](super::DeferringDisk::dry_run) of it.
+    pub fn read_only(root: PathBuf) -> Self {
+        Self { is_read_only: true, ..Self::new(root) }
+    }
+
+    fn require_writable(&self, operation: &'static str, path: &str) -> Result<(), Error> {
+        if self.is_read_only { Err(failed(operation, path, &io::ErrorKind::ReadOnlyFilesystem.into())) } else { Ok(()) }
     }
 
     /// The same disk, whose files are synced in this mode.
@@ -113,6 +124,9 @@ impl OsDisk {
 
     fn open_file(&self, operation: &'static str, path: &str) -> Result<fs::File, Error> {
         let real = self.resolve(operation, path)?;
+        if self.is_read_only {
+            return fs::File::open(real).map_err(|error| failed(operation, path, &error));
+        }
         let opened = self.mode().and_then(|mode| {
             OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(mode & 0o666).open(real)
         });
@@ -143,6 +157,7 @@ impl Disk for OsDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        self.require_writable("rename", from)?;
         let (real_from, real_to) = (self.resolve("rename", from)?, self.resolve("rename", to)?);
         // The operating system would rename a directory too, but a `Disk` only renames files.
         let metadata = fs::metadata(&real_from).map_err(|error| failed("rename", from, &error))?;
@@ -153,6 +168,7 @@ impl Disk for OsDisk {
     }
 
     fn remove(&self, path: &str) -> Result<(), Error> {
+        self.require_writable("remove", path)?;
         fs::remove_file(self.resolve("remove", path)?).map_err(|error| failed("remove", path, &error))
     }
 
@@ -169,6 +185,7 @@ impl Disk for OsDisk {
     }
 
     fn create_dir(&self, dir: &str) -> Result<(), Error> {
+        self.require_writable("create directory", dir)?;
         let real = self.resolve_directory("create directory", dir)?;
         let created = self.mode().and_then(|mode| DirBuilder::new().recursive(true).mode(mode).create(real));
         created.map_err(|error| failed("create directory", dir, &error))
@@ -179,6 +196,9 @@ impl Disk for OsDisk {
         let metadata = fs::metadata(&real).map_err(|error| failed("sync directory", dir, &error))?;
         if !metadata.is_dir() {
             return Err(Error::new("sync directory", dir, ErrorKind::Other("not a directory".to_owned())));
+        }
+        if self.is_read_only {
+            return Ok(());
         }
         self.sync_entries(&real).map_err(|error| failed("sync directory", dir, &error))
     }
@@ -198,7 +218,8 @@ impl Disk for OsDisk {
 
     fn lock(&self, path: &str) -> Result<OsLock, Error> {
         let file = self.open_file("lock", path)?;
-        match file.try_lock() {
+        let locked = if self.is_read_only { file.try_lock_shared() } else { file.try_lock() };
+        match locked {
             Ok(()) => Ok(OsLock { file }),
             Err(TryLockError::WouldBlock) => Err(Error::new("lock", path, ErrorKind::Locked)),
             Err(TryLockError::Error(error)) => Err(failed("lock", path, &error)),
@@ -448,6 +469,22 @@ mod tests {
         assert!(disk.lock("lock").is_err());
         drop(lock);
         disk.lock("lock").unwrap();
+    }
+
+    #[test]
+    fn a_read_only_disk_changes_nothing_and_locks_out_writers() {
+        let scratch = tempfile::tempdir().unwrap();
+        let (writer, reader) = (OsDisk::new(scratch.path().into()), OsDisk::read_only(scratch.path().into()));
+        writer.open("a").unwrap();
+        let written = reader.open("a").unwrap().write_at(b"x", 0);
+        let changes =
+            [written, reader.open("b").map(drop), reader.rename("a", "b"), reader.remove("a"), reader.create_dir("c")];
+        assert!(changes.iter().all(Result::is_err), "{changes:?}");
+        let shared = [reader.lock("a").unwrap(), reader.lock("a").unwrap()];
+        assert_eq!(writer.lock("a").unwrap_err().kind, ErrorKind::Locked);
+        drop(shared);
+        let _exclusive = writer.lock("a").unwrap();
+        assert_eq!(reader.lock("a").unwrap_err().kind, ErrorKind::Locked);
     }
 
     #[test]
