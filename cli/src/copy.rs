@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use commands::Progress;
-use engine::disk::{DeferringDisk, Disk, EncryptionKey, File as _, OsDisk};
+use engine::disk::{DeferringDisk, Disk, EncryptionKey, File as _, OsDisk, Owner};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{AnyStorage, Batch, Engine, Storage};
@@ -14,6 +14,7 @@ use server::Settings;
 use server::directory::{self, Files};
 
 use crate::key::Keys;
+use crate::owners;
 
 /// The data is copied in batches of about this size.
 const BATCH_BYTES: usize = 1 << 20;
@@ -45,6 +46,7 @@ pub fn store(
     let old = AnyStorage::open_with(DeferringDisk::dry_run(source.clone()), store, old_engine, plugins.engines())?;
     let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
     settings.page_size = settings.page_size.or(old_page_size);
+    owners::prepare_directory(to, Owner::of(&from.join(store)).or_else(|| Owner::of_place(to)))?;
     let (target, new) = create(to, store, &settings, keys.new.as_ref(), plugins, |new| pairs(&old, new))?;
     Ok(Copied { from: from.into(), source, target, new, _old: old })
 }

@@ -10,6 +10,8 @@ use clap::{Args, Subcommand};
 use engine::disk::{EncryptionKey, Entropy};
 use server::{directory, keys};
 
+use crate::owners;
+
 #[derive(Subcommand)]
 pub enum Command {
     /// Write a random key to a new file, which only its owner can read
@@ -53,7 +55,7 @@ pub fn run(command: &Command) -> anyhow::Result<ExitCode> {
 fn create(file: &Path) -> anyhow::Result<()> {
     let file = std::path::absolute(file)?;
     let folder = file.parent().context("it is no file")?;
-    let mut new = tempfile::Builder::new().prefix(".orrery-key-").tempfile_in(folder)?;
+    let mut new = owners::unfinished_file(&file, ".orrery-key-")?;
     writeln!(new, "{}", EncryptionKey::generate(&Entropy::from_os()?).to_hex())?;
     new.as_file().sync_all()?;
     match new.persist_noclobber(&file).map_err(|error| error.error) {

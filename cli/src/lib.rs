@@ -12,6 +12,7 @@ mod inspect;
 mod key;
 mod logging;
 mod operate;
+mod owners;
 mod rescue;
 mod restore;
 mod serve;

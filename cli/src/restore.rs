@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Args;
 use commands::Progress;
-use engine::disk::{DecryptingReader, EncryptionKey, is_encrypted_stream};
+use engine::disk::{DecryptingReader, EncryptionKey, Owner, is_encrypted_stream};
 use engine::node::BackupReader;
 use engine::plugin::Plugins;
 use engine::storage::Engine;
@@ -17,7 +17,7 @@ use server::directory::{self, STORE};
 
 use crate::key::CopyKeyFlags;
 use crate::store::StoreFlags;
-use crate::{backup, complain, copy};
+use crate::{backup, complain, copy, owners};
 
 #[derive(Args)]
 #[command(after_help = "The new node is the only member of a new cluster. Other nodes can join it.")]
@@ -51,6 +51,8 @@ pub fn run(Arguments { file, to, engine, flags, keys, .. }: &Arguments, plugins:
         Some(to) => {
             copy::require_empty(to)?;
             let existed = to.exists();
+            let of_backup = || Owner::of(file).filter(|_| file.is_file());
+            owners::prepare_directory(to, Owner::of_place(to).or_else(of_backup))?;
             let restored = restore(reader, to, &settings, keys.new.as_ref(), plugins, &progress);
             if restored.is_err()
                 && let Err(error) = clear(to, existed)

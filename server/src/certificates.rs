@@ -8,12 +8,13 @@
 //! | `node.key` | nodes | 600 |
 
 use std::fmt::Display;
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs::{self, DirBuilder, OpenOptions, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use engine::disk::Owner;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
 };
@@ -38,6 +39,8 @@ const NODE_DAYS: u32 = 1_826;
 
 const PUBLIC: u32 = 0o644;
 const SECRET: u32 = 0o600;
+/// An operator can choose this for a key that belongs to root, and that the server reads through its group.
+const SECRET_OF_GROUP: u32 = 0o640;
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -90,7 +93,10 @@ pub fn make(directory: &Path, hosts: &[String]) -> Result<Made, Error> {
     let hosts: Vec<String> = hosts.iter().cloned().chain(loopback).collect();
     let invalid = |error: rcgen::Error| Error::invalid(directory, error);
 
-    let created = DirBuilder::new().recursive(true).mode(0o700).create(directory);
+    let created = match Owner::of_place(directory) {
+        Some(owner) => owner.create_directory(directory, 0o700),
+        None => DirBuilder::new().recursive(true).mode(0o700).create(directory),
+    };
     created.map_err(|reason| Error::Write { path: directory.into(), reason })?;
     let (ca_certificate, ca_key) = (directory.join(CA_CERTIFICATE), directory.join(CA_KEY));
     let has_new_authority = !ca_certificate.exists() && !ca_key.exists();
@@ -144,13 +150,21 @@ pub(crate) fn read(path: &Path) -> Result<String, Error> {
     fs::read_to_string(path).map_err(|reason| Error::Read { path: path.into(), reason })
 }
 
-/// Always makes a new file, so that nobody who could read an old one can read this.
+/// Always makes a new file, so that nobody who has opened an old one can read this.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
     let replace = || {
+        let (owner, old) = (Owner::of_place(path), fs::metadata(path));
         if fs::symlink_metadata(path).is_ok() {
             fs::remove_file(path)?;
         }
         let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+        if let Some(owner) = owner {
+            owner.give(&file, path)?;
+        }
+        let group = file.metadata()?.gid();
+        if old.is_ok_and(|old| old.mode() & 0o777 == SECRET_OF_GROUP && old.gid() == group) {
+            file.set_permissions(Permissions::from_mode(SECRET_OF_GROUP))?;
+        }
         file.write_all(text.as_bytes())?;
         file.sync_all()
     };

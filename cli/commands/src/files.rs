@@ -1,14 +1,14 @@
 //! Reads and writes the files of commands.
 //!
-//! A regular file is replaced atomically once its new content is complete, and keeps its permissions. Devices, named
-//! pipes and standard output are written to directly. Symbolic links are followed, never replaced. [`check_writable`]
+//! A regular file is replaced atomically once its new content is complete, and keeps its permissions and owner.
+//! Devices, named pipes and standard output are written to directly. Symbolic links are followed, never replaced. [`check_writable`]
 //! finds most errors before a long run.
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -171,7 +171,12 @@ fn replace(file: &Path, content: &[u8]) -> io::Result<()> {
     new.write_all(content)?;
     match fs::metadata(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
-        old => new.as_file().set_permissions(old?.permissions())?,
+        old => {
+            let old = old?;
+            // Only root can give a file away. Anybody else becomes its owner.
+            let _ = fchown(new.as_file(), Some(old.uid()), Some(old.gid()));
+            new.as_file().set_permissions(old.permissions())?;
+        }
     }
     new.persist(file)?;
     Ok(())

@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use engine::disk::OsDisk;
+use engine::disk::{OsDisk, Owner};
 use engine::plugin::Plugins;
 use engine::storage::Engine;
 use server::directory::{self, Content};
@@ -26,6 +26,7 @@ use shell::Shell;
 use table::Style;
 
 use crate::key::KeyFlag;
+use crate::owners;
 use crate::store::StoreFlags;
 
 #[derive(Args)]
@@ -152,6 +153,7 @@ pub fn open(
     }
     let mut settings = flags.settings(engine)?;
     settings.key_file.clone_from(&key.key_file);
+    owners::prepare_directory(target, Owner::of_place(target))?;
     Ok(Box::new(Local::open_with(target, settings, plugins.clone())?))
 }
 

@@ -11,6 +11,8 @@ mod encrypted;
 mod memory;
 #[cfg(unix)]
 mod os;
+#[cfg(unix)]
+mod owner;
 mod reserve;
 mod tail;
 #[cfg(test)]
@@ -29,6 +31,9 @@ pub use encrypted::{
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
+#[cfg(unix)]
+#[doc(hidden)]
+pub use owner::Owner;
 #[doc(hidden)]
 pub use reserve::Reserve;
 #[doc(hidden)]

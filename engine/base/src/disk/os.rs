@@ -5,7 +5,8 @@
 //! file, which the operating system releases when the process ends. Some file systems cannot sync directories. On such
 //! a file system the disk logs a warning, and goes on.
 //!
-//! A new root is private to its owner. New files and directories get no permission for others that the root lacks.
+//! A new root is private to its owner. New files and directories get no permission for others that the root lacks. If the
+//! superuser creates them, they get the [`Owner`] of their directory.
 //!
 //! The kernel reads ahead in the background when it is asked to. A write-back is a sync on a thread of its own, and
 //! [`File::write_behind`] has another thread.
@@ -21,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
-use super::{Disk, Error, ErrorKind, Extent, File, Writing, check_path, write_now};
+use super::{Disk, Error, ErrorKind, Extent, File, Owner, Writing, check_path, write_now};
 use crate::latch::Latch;
 
 /// Fewer writes are done at once, because a thread would cost about as much time as they do.
@@ -128,7 +129,15 @@ impl OsDisk {
             return fs::File::open(real).map_err(|error| failed(operation, path, &error));
         }
         let opened = self.mode().and_then(|mode| {
-            OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(mode & 0o666).open(real)
+            let mut options = OpenOptions::new();
+            options.read(true).write(true).mode(mode & 0o666);
+            if let Some(owner) = real.parent().and_then(Owner::of_data) {
+                match options.clone().create_new(true).open(&real) {
+                    Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                    created => return created.and_then(|file| owner.give(&file, &real).map(|()| file)),
+                }
+            }
+            options.create(true).truncate(false).open(real)
         });
         opened.map_err(|error| failed(operation, path, &error))
     }
@@ -187,7 +196,11 @@ impl Disk for OsDisk {
     fn create_dir(&self, dir: &str) -> Result<(), Error> {
         self.require_writable("create directory", dir)?;
         let real = self.resolve_directory("create directory", dir)?;
-        let created = self.mode().and_then(|mode| DirBuilder::new().recursive(true).mode(mode).create(real));
+        let created =
+            self.mode().and_then(|mode| match real.ancestors().find(|path| path.exists()).and_then(Owner::of_data) {
+                Some(owner) => owner.create_directory(&real, mode),
+                None => DirBuilder::new().recursive(true).mode(mode).create(real),
+            });
         created.map_err(|error| failed("create directory", dir, &error))
     }
 
