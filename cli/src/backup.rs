@@ -13,16 +13,16 @@ use engine::node::{BackupHeader, BackupReader, RestoreError};
 use engine::plugin::Plugins;
 use server::directory::{self, Content};
 
-use crate::complain;
 use crate::key::KeyFlag;
 use crate::operate::Target;
+use crate::{complain, owners, pipe};
 
 #[derive(Args)]
 #[command(after_help = "The node may be running or stopped. `orrery restore` makes a new node of the file.")]
 pub struct Arguments {
     #[command(flatten)]
     target: Target,
-    /// The file to write. An older backup there is replaced once the new one is complete
+    /// The file or pipe to write, or - for standard output. An older backup there is replaced once the new one is complete
     file: PathBuf,
     /// If the node reaches no quorum, take what it has, although acknowledged commits may be missing
     #[arg(long)]
@@ -33,25 +33,40 @@ pub struct Arguments {
 
 pub fn run(Arguments { target, file, allow_stale, key }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     let key = key.read()?;
-    let unwritable = || format!("cannot write {}", file.display());
+    let name = if pipe::is_standard(file) { Path::new("standard output") } else { file };
+    let unwritable = || format!("cannot write {}", name.display());
+    let write = |output: &File| -> anyhow::Result<BackupHeader> {
+        let mut output = BufWriter::new(output);
+        let source = source(target, key.as_ref(), *allow_stale, plugins)?;
+        let header = if let Some(key) = &key {
+            let mut encrypted =
+                EncryptingWriter::new(&mut output, key, &Entropy::from_os()?).with_context(unwritable)?;
+            let header = copy(source, &mut encrypted)?;
+            encrypted.finish().with_context(unwritable)?;
+            header
+        } else {
+            copy(source, &mut output)?
+        };
+        output.flush().with_context(unwritable)?;
+        Ok(header)
+    };
+    if let Some(output) = pipe::Output::open(file).with_context(unwritable)? {
+        let header = write(&output.file)?;
+        output.finish().with_context(unwritable)?;
+        return if output.is_standard {
+            report(io::stderr(), name, header)
+        } else {
+            report(io::stdout(), name, header)
+        };
+    }
     let place = place(file).with_context(unwritable)?;
     let folder = place.parent().context("it is no file").with_context(unwritable)?;
-    // Only its owner can read this file. It is removed unless it gets its name.
-    let new = tempfile::Builder::new().prefix(".orrery-backup-").tempfile_in(folder).with_context(unwritable)?;
-    let mut output = BufWriter::new(new.as_file());
-    let source = source(target, key.as_ref(), *allow_stale, plugins)?;
-    let header = if let Some(key) = &key {
-        let mut encrypted = EncryptingWriter::new(&mut output, key, &Entropy::from_os()?).with_context(unwritable)?;
-        let header = copy(source, &mut encrypted)?;
-        encrypted.finish().with_context(unwritable)?;
-        header
-    } else {
-        copy(source, &mut output)?
-    };
-    output.into_inner().map_err(io::IntoInnerError::into_error).and_then(File::sync_all).with_context(unwritable)?;
+    let new = owners::unfinished_file(&place, ".orrery-backup-").with_context(unwritable)?;
+    let header = write(new.as_file())?;
+    new.as_file().sync_all().with_context(unwritable)?;
     new.persist(&place).with_context(unwritable)?;
     File::open(folder).and_then(|folder| folder.sync_all()).with_context(unwritable)?;
-    report(file, header)
+    report(io::stdout(), name, header)
 }
 
 /// The path of the file after all symbolic links. A file that is there already must be a backup.
@@ -116,11 +131,11 @@ fn copy(input: impl Read, output: impl Write) -> anyhow::Result<BackupHeader> {
 }
 
 /// Says what the backup in a file or directory has.
-pub fn report(path: &Path, header: BackupHeader) -> anyhow::Result<ExitCode> {
+pub fn report(mut output: impl Write, path: &Path, header: BackupHeader) -> anyhow::Result<ExitCode> {
     let time = i64::try_from(header.time).ok().filter(|&time| time > 0);
     let time = time.and_then(|time| jiff::Timestamp::from_millisecond(time).ok());
     let last = time.map(|time| format!("; its last commit is of {time}")).unwrap_or_default();
-    writeln!(io::stdout(), "{} has the database at position {}{last}", path.display(), header.position)?;
+    writeln!(output, "{} has the database at position {}{last}", path.display(), header.position)?;
     if !header.is_current {
         complain("warning: no quorum has confirmed this backup, so commits from before it may be missing");
     }

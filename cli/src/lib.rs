@@ -13,6 +13,7 @@ mod key;
 mod logging;
 mod operate;
 mod owners;
+mod pipe;
 mod rescue;
 mod restore;
 mod serve;

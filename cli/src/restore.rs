@@ -1,7 +1,7 @@
 //! `orrery restore`
 
-use std::fs::{self, File};
-use std::io::{BufReader, Cursor, Read};
+use std::fs;
+use std::io::{self, BufReader, Cursor, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -17,12 +17,12 @@ use server::directory::{self, STORE};
 
 use crate::key::CopyKeyFlags;
 use crate::store::StoreFlags;
-use crate::{backup, complain, copy, owners};
+use crate::{backup, complain, copy, owners, pipe};
 
 #[derive(Args)]
 #[command(after_help = "The new node is the only member of a new cluster. Other nodes can join it.")]
 pub struct Arguments {
-    /// A file that `orrery backup` has written
+    /// A file that `orrery backup` has written, a pipe, or - for standard input
     file: PathBuf,
     /// The directory of the new node. It must be empty or missing
     #[arg(value_name = "NEW-DIRECTORY", required_unless_present = "check")]
@@ -41,7 +41,8 @@ pub struct Arguments {
 
 pub fn run(Arguments { file, to, engine, flags, keys, .. }: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
     let settings = flags.settings_of_copy(*engine, plugins)?;
-    let unusable = || format!("cannot restore {}", file.display());
+    let name = if pipe::is_standard(file) { Path::new("standard input") } else { file };
+    let unusable = || format!("cannot restore {}", name.display());
     let keys = keys.read()?;
     let reader = BackupReader::new(open(file, keys.old.as_ref()).with_context(unusable)?).with_context(unusable)?;
     let header = reader.header();
@@ -63,12 +64,12 @@ pub fn run(Arguments { file, to, engine, flags, keys, .. }: &Arguments, plugins:
         }
     }
     drop(progress);
-    backup::report(to.as_ref().unwrap_or(file), header)
+    backup::report(io::stdout(), to.as_deref().unwrap_or(name), header)
 }
 
 /// The plain bytes of a backup.
 fn open(file: &Path, key: Option<&EncryptionKey>) -> anyhow::Result<Box<dyn Read>> {
-    let mut input = BufReader::new(File::open(file)?);
+    let mut input = BufReader::new(pipe::input(file)?);
     let beginning = backup::beginning(&mut input)?;
     let is_encrypted = is_encrypted_stream(&beginning);
     let input = Cursor::new(beginning).chain(input);
@@ -103,7 +104,7 @@ fn restore(
 }
 
 /// Leaves the directory as it was: empty, or missing.
-fn clear(directory: &Path, existed: bool) -> std::io::Result<()> {
+fn clear(directory: &Path, existed: bool) -> io::Result<()> {
     if !existed {
         return if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) };
     }
