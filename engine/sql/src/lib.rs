@@ -95,6 +95,8 @@ pub use cache::usage::StatementEnd;
 #[doc(hidden)]
 pub use cache::{ClockCache, QueryCaches};
 #[doc(hidden)]
+pub use catalog::prepare_password;
+#[doc(hidden)]
 pub use catalog::{Account, Verifier};
 pub use catalog::{ColumnStatistics, Statistics, stored_table};
 #[doc(hidden)]

@@ -3,10 +3,12 @@
 use std::io;
 
 use bytes::BytesMut;
+use engine::sql::prepare_password;
 use postgres_protocol::authentication::md5_hash;
 use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
 use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend::{password_message, sasl_initial_response, sasl_response};
+use sha2::{Digest, Sha256};
 
 pub struct Login<'a> {
     user: &'a str,
@@ -45,19 +47,19 @@ impl<'a> Login<'a> {
     /// Takes the first message out of `input`, if it is whole. It must be one of the login, with the letter `R`.
     pub fn take(&mut self, input: &mut BytesMut) -> Result<LoginStep, LoginError> {
         let Some(request) = Message::parse(input)? else { return Ok(LoginStep::Receive) };
-        let password = self.password.map(str::as_bytes).ok_or(LoginError::NoPassword);
+        let password = self.password.ok_or(LoginError::NoPassword);
         let mut answer = BytesMut::new();
         match (request, &mut self.scram) {
             (Message::AuthenticationOk, None) => return Ok(LoginStep::Done),
             (Message::AuthenticationCleartextPassword, None) if self.allows_weak_methods => {
-                password_message(password?, &mut answer)?;
+                password_message(password?.as_bytes(), &mut answer)?;
             }
             (Message::AuthenticationMd5Password(challenge), None) if self.allows_weak_methods => {
-                let hash = md5_hash(self.user.as_bytes(), password?, challenge.salt());
+                let hash = md5_hash(self.user.as_bytes(), password?.as_bytes(), challenge.salt());
                 password_message(hash.as_bytes(), &mut answer)?;
             }
             (Message::AuthenticationSasl(_), None) => {
-                let scram = self.scram.insert(ScramSha256::new(password?, ChannelBinding::unsupported()));
+                let scram = self.scram.insert(ScramSha256::new(&scram_key(password?), ChannelBinding::unsupported()));
                 sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut answer)?;
             }
             (Message::AuthenticationSaslContinue(challenge), Some(scram)) => {
@@ -73,4 +75,15 @@ impl<'a> Login<'a> {
         }
         Ok(LoginStep::Send(answer))
     }
+}
+
+/// The password as libpq prepares it, in a form that the library does not prepare again by its own rules.
+///
+/// The library leaves alone what has a zero byte. The password is only a key of HMAC, which hashes a key that is longer than its
+/// block, and fills the block with zeros. So doing that here changes no result.
+fn scram_key(password: &str) -> Vec<u8> {
+    let (prepared, block_length) = (prepare_password(password).into_bytes(), 64);
+    let mut key = if prepared.len() > block_length { Sha256::digest(prepared).to_vec() } else { prepared };
+    key.resize(block_length, 0);
+    key
 }

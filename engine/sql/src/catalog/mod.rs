@@ -32,6 +32,7 @@ mod privileges;
 mod progress;
 pub(crate) mod referrers;
 mod resolve;
+mod saslprep;
 pub(crate) mod statistics;
 mod usage;
 mod verifier;
@@ -68,6 +69,7 @@ pub(crate) use privileges::{EVERYBODY, MONITOR, Properties, Role, WITHHELD, has_
 pub(crate) use progress::Progress;
 pub(crate) use referrers::Referent;
 pub(crate) use resolve::Mention;
+pub use saslprep::prepare_password;
 pub use statistics::{ColumnStatistics, Statistics};
 pub use verifier::Verifier;
 pub(crate) use viewer::Viewer;

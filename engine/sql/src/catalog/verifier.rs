@@ -32,9 +32,7 @@ pub struct Verifier {
 
 impl Verifier {
     pub(crate) fn new(password: &str, salt: [u8; 16]) -> Self {
-        // Like the clients, it takes a password as it is if SASLprep refuses that.
-        let prepared = stringprep::saslprep(password).ok().filter(|prepared| !prepared.is_empty());
-        let password = prepared.as_deref().unwrap_or(password);
+        let password = super::prepare_password(password);
         let salted = pbkdf2::pbkdf2_hmac_array::<Sha256, 32>(password.as_bytes(), &salt, ITERATIONS);
         Self {
             iterations: ITERATIONS,

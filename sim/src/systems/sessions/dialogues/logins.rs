@@ -19,7 +19,8 @@ const SUPERUSER: &str = "orrery";
 const READY: Said = Said::Ready(Status::Idle);
 
 /// Each as it is typed, and after SASLprep.
-const PASSWORDS: [(&str, &str); 3] = [("pencil", "pencil"), ("Pencil", "Pencil"), ("I\u{ad}X \u{2168}", "IX IX")];
+const PASSWORDS: [(&str, &str); 3] =
+    [("pencil", "pencil"), ("pencil\u{1d2c}", "pencil\u{1d2c}"), ("I\u{ad}X \u{2168}", "IX IX")];
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_MESSAGE_SIZE: usize = 2_000;
