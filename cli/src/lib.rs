@@ -13,6 +13,7 @@ mod key;
 mod logging;
 mod operate;
 mod owners;
+mod password;
 mod pipe;
 mod rescue;
 mod restore;
@@ -62,6 +63,8 @@ enum Command {
     Remove(operate::RemoveArguments),
     /// Move the lead of a cluster to another node
     Transfer(operate::TransferArguments),
+    /// Reset the password of the superuser, on a running node or cluster
+    Password(password::Arguments),
     /// Write a consistent copy of a database to a file, also while it runs
     Backup(backup::Arguments),
     /// Verify a backup, and make a new node of it
@@ -99,6 +102,7 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
             Command::Status(arguments) => operate::status(&arguments),
             Command::Remove(arguments) => operate::remove(&arguments),
             Command::Transfer(arguments) => operate::transfer(&arguments),
+            Command::Password(arguments) => password::run(&arguments),
             Command::Backup(arguments) => backup::run(&arguments, &Plugins::start(plugins)?),
             Command::Restore(arguments) => restore::run(&arguments, &Plugins::start(plugins)?),
             Command::Certs(arguments) => certs::run(&arguments),

@@ -3,6 +3,8 @@
 //!
 //! A node with peers may lack a quorum for long, and so cannot wait for that. It opens at once, and tries in the background.
 //! That is safe, because each login checks for itself whether its client can be trusted.
+//!
+//! Later, an operator can [`reset`] the password of the superuser.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -95,6 +97,22 @@ impl FirstPassword {
             (_, None) => Error::Connection(format!("cannot tell whether a role has a password: {}", error.message)),
         })
     }
+}
+
+/// Replaces the password of the superuser for an operator, or says why not. The right to open the control socket stands in for
+/// the old password. A peer port without TLS is open to each user of the machine, so it does not.
+pub async fn reset(password: String, origin: Origin, hub: &Hub) -> Result<(), String> {
+    if origin != Origin::Unix {
+        return Err("a peer port resets no password: run this on the machine of a node, with its directory".into());
+    }
+    // To SQL, an empty password means none, with which the database would trust each local client.
+    if password.is_empty() || password.contains('\0') {
+        return Err("a password cannot be empty, or have a zero byte".into());
+    }
+    hub.observation.allow_password_reset().map_err(|error| format!("cannot write the audit log: {error}"))?;
+    let connection = Connection::resetting_password(password);
+    let mut link = Link::new(connection, Box::new(tokio::io::empty()), Origin::Process, hub.clone());
+    link.run().await.map_or(Ok(()), |error| Err(error.message))
 }
 
 #[cfg(test)]

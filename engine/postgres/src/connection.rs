@@ -127,6 +127,14 @@ impl Connection {
         })
     }
 
+    /// A session without a client, which replaces the password of the superuser.
+    pub fn resetting_password(password: String) -> Self {
+        Self::new(async move |port| {
+            let reset = async { login::set_password(&mut Session::connect(port).await?, &password).await };
+            reset.await.err()?.into_report().map(Report::into_sql)
+        })
+    }
+
     /// Tells a client at once that the server has more than `limit` connections, and reads nothing.
     pub fn refusing(limit: usize) -> Self {
         Self::new(move |port| fail(Wire::new(port, Peer::Remote), guard::too_many_connections(limit)))

@@ -48,13 +48,18 @@ pub async fn secure(mut session: Session, password: Option<String>, needs_passwo
     if let Some(password) = password {
         let query = "SELECT rolpassword IS NULL FROM pg_catalog.pg_authid WHERE rolname = current_user";
         if value_of(&mut session, query, &[]).await? == Value::Boolean(true) {
-            session.run_or_end(&format!("ALTER ROLE orrery PASSWORD {}", quoted(&password, "'")), &[]).await?;
+            set_password(&mut session, &password).await?;
         }
     }
     if needs_password && !look_up(&mut session, "orrery").await?.0.has_passwords {
         return Err(lack_of_passwords());
     }
     Ok(())
+}
+
+/// Gives the superuser a password.
+pub async fn set_password(session: &mut Session, password: &str) -> Result<(), Failure> {
+    session.run_or_end(&format!("ALTER ROLE orrery PASSWORD {}", quoted(password, "'")), &[]).await.map(drop)
 }
 
 async fn look_up(session: &mut Session, user: &str) -> Result<(Account, Ticket), Failure> {

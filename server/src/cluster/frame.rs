@@ -44,6 +44,8 @@ pub enum Greeting {
     BackupToEncrypt {
         allows_stale: bool,
     },
+    /// An operator with a new password for the superuser.
+    ResetPassword(String),
 }
 
 /// Who a node is. It stays the same while its process runs.
@@ -122,7 +124,10 @@ pub fn take_frame(input: &mut BytesMut) -> io::Result<Option<Frame>> {
 pub async fn greet(socket: &mut Socket, greeting: &Greeting) -> io::Result<()> {
     let id = match greeting {
         Greeting::Node(hello) => hello.id,
-        Greeting::Operator(_) | Greeting::Backup { .. } | Greeting::BackupToEncrypt { .. } => 0,
+        Greeting::Operator(_)
+        | Greeting::Backup { .. }
+        | Greeting::BackupToEncrypt { .. }
+        | Greeting::ResetPassword(_) => 0,
     };
     socket.write_all(&[&PREFACE[..], &[id]].concat()).await?;
     write(socket, greeting).await

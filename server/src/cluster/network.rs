@@ -82,8 +82,13 @@ impl Network {
 
     /// Gives an order on a new connection.
     pub async fn order(&self, socket: &mut Socket, order: Order) -> io::Result<Answer> {
+        self.exchange(socket, &Greeting::Operator(order)).await
+    }
+
+    /// Sends a greeting that gets one answer.
+    pub(super) async fn exchange(&self, socket: &mut Socket, greeting: &Greeting) -> io::Result<Answer> {
         let ask = async {
-            frame::greet(socket, &Greeting::Operator(order)).await?;
+            frame::greet(socket, greeting).await?;
             frame::read_answer(socket).await
         };
         self.in_time(ANSWER, ask).await
@@ -141,6 +146,11 @@ impl Reception {
         match (greeting, &self.hello) {
             (Greeting::Operator(order), _) => {
                 let answer = self.hub.order(order).await;
+                self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
+            }
+            (Greeting::ResetPassword(password), _) => {
+                let refusal = crate::passwords::reset(password, origin, &self.hub).await.err();
+                let answer = refusal.map_or(Answer::Done, Answer::Refused);
                 self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
             }
             (Greeting::Backup { allows_stale }, _) => {

@@ -71,6 +71,11 @@ impl Operator {
         self.executor.block_on(self.remote.transfer(to))
     }
 
+    /// Replaces the password of the superuser, in the whole cluster. The target must be a directory.
+    pub fn reset_password(&self, password: &str) -> Result<(), OperatorError> {
+        self.executor.block_on(self.remote.reset_password(password))
+    }
+
     /// The bytes of a backup, for a [`BackupReader`](engine::node::BackupReader). With `allows_stale`, a node without a quorum
     /// sends what it has.
     pub fn backup(self, allows_stale: bool) -> Result<impl io::Read, OperatorError> {
@@ -114,6 +119,11 @@ impl Remote {
 
     pub async fn transfer(&self, to: Option<NodeId>) -> Result<(), OperatorError> {
         done(self.order(Order::Transfer(to)).await?)
+    }
+
+    pub async fn reset_password(&self, password: &str) -> Result<(), OperatorError> {
+        let answer = self.network.exchange(&mut self.open().await?, &Greeting::ResetPassword(password.into())).await;
+        done(answer.map_err(|reason| self.failed(reason))?)
     }
 
     /// Returns the socket for [`Remote::continue_backup`].

@@ -99,6 +99,10 @@ impl AuditLog {
         })
     }
 
+    pub fn password_reset(&self) -> io::Result<()> {
+        self.write("password_reset", &Origin::default(), Details::default())
+    }
+
     pub fn event(&self, origin: &Origin, event: Event<'_>, settings: &SharedSettings) {
         let (name, details) = match event {
             Event::Refused(state, message) => ("refused", Details::of_error(state, message, None)),

@@ -44,6 +44,12 @@ impl Observation {
         let recorder = Arc::new(Recorder { settings, runtime, audit, counters: Counters::new() });
         Ok(Self { monitor: Monitor::new(Arc::clone(&recorder) as _), recorder })
     }
+
+    /// Records a reset before it happens. It must not happen if this fails.
+    pub fn allow_password_reset(&self) -> std::io::Result<()> {
+        tracing::warn!("an operator resets the password of the superuser");
+        self.recorder.audit.as_ref().map_or(Ok(()), AuditLog::password_reset)
+    }
 }
 
 struct Recorder {

@@ -377,6 +377,7 @@ impl World {
         let mut listeners = Listeners::default();
         listeners.clients.push(self.network.listen(sql).await);
         listeners.peers.push(self.network.listen(peer).await);
+        listeners.peers.extend(super::password::control_socket(self, machine).await);
         let drift_percent = if self.scenario.has_wrong_clocks() { 10 } else { 1 };
         let pace_percent = 100 - drift_percent + self.below(2 * drift_percent + 1);
         let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32);

@@ -24,6 +24,7 @@ mod network;
 mod observer;
 mod odd_node;
 mod overdue;
+mod password;
 mod record;
 mod rest;
 mod run;

@@ -23,6 +23,7 @@ use super::faults::cut;
 use super::life_cycle;
 use super::machines::{Machine, World};
 use super::odd_node;
+use super::password;
 use super::run::settle;
 use super::sql::Connection;
 use crate::hardware::disk::SimDisk;
@@ -80,6 +81,8 @@ pub enum Trial {
     EmptyFounder,
     /// Full nodes refuse writes, start, answer reads, and can be emptied. A majority with room goes on without them.
     SmallDisks,
+    /// The control socket of any node resets the password of the superuser, and a peer port does not.
+    Password,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
@@ -94,6 +97,7 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::Oversized, "oversized", 15_000),
     (Trial::Expiry, "expiry", 150_000),
     (Trial::Backup, "backup", 50_000),
+    (Trial::Password, "password", 30_000),
     (Trial::Blocker, "blocker", 80_000),
     (Trial::Vacuum, "vacuum", 100_000),
     (Trial::Statistics, "statistics", 60_000),
@@ -176,6 +180,7 @@ impl Trial {
             Self::Expiry => expiry(world, &machine).await,
             Self::Backup => backup(world, &machine).await,
             Self::Cancel => cancel::hold(world, &machine).await,
+            Self::Password => password::hold(world, &machine).await,
             Self::Blocker => blocker(world, &machine).await,
             Self::Statistics => statistics(world, &machine).await,
             Self::Checkpoint => super::checkpoints::hold(world, &machine).await,
