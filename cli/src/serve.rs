@@ -17,7 +17,8 @@ use signal_hook::iterator::Signals;
 const CONFIG: &str = "config";
 
 const AFTER_HELP: &str = "Each setting is also a key of the file (pool_size = \"1GB\") and a variable (ORRERY_POOL_SIZE=1GB). \
-    A flag overrides a variable, that overrides ALTER SYSTEM, and that overrides the file. SIGHUP reads the file again.";
+    A flag overrides a variable, that overrides ALTER SYSTEM, and that overrides the file. SIGHUP reads the file and the \
+    certificates again.";
 
 pub struct Arguments(Sources);
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use engine_postgres::{Connection, Encryption, Guard, Locality};
 
 use crate::failure::Error;
+use crate::renewal::SharedTls;
 use crate::runtime::Origin;
 use crate::settings::SharedSettings;
 use crate::tls::Tls;
@@ -20,7 +21,7 @@ const MAX_SURPLUS: usize = 64;
 
 pub struct Gate {
     settings: SharedSettings,
-    tls: Option<Tls>,
+    tls: Option<SharedTls>,
     regular: Seats,
     surplus: Seats,
 }
@@ -47,14 +48,14 @@ impl Gate {
     pub fn new(settings: SharedSettings) -> Result<Self, Error> {
         let now = settings.get();
         let load = if now.peer_listen.is_some() { Tls::load_for_peer } else { Tls::load };
-        let tls = now.certificates.as_deref().map(load).transpose()?;
+        let tls = now.certificates.as_deref().map(|directory| SharedTls::new(directory, load)).transpose()?;
         if now.require_tls && tls.is_none() {
             return Err(Error::NeedsCertificates("--require-tls"));
         }
         Ok(Self { settings, tls, regular: Seats::default(), surplus: Seats::default() })
     }
 
-    pub fn tls(&self) -> Option<Tls> {
+    pub fn tls(&self) -> Option<SharedTls> {
         self.tls.clone()
     }
 
@@ -63,7 +64,7 @@ impl Gate {
         let settings = self.settings.get();
         let is_remote = matches!(origin, Origin::Tcp(address) if is_public(address));
         let mut guard = Guard::new(if is_remote { Locality::Network } else { Locality::ThisMachine }, nonce);
-        let tls = self.tls().filter(|_| matches!(origin, Origin::Tcp(_)));
+        let tls = self.tls.as_ref().filter(|_| matches!(origin, Origin::Tcp(_))).map(SharedTls::get);
         guard.encryption = match tls {
             None => Encryption::Refused,
             Some(_) if settings.require_tls => Encryption::Required,

@@ -8,12 +8,14 @@
 //! - Each connection of a client is a task, in which `link` joins it to its socket and to the `hub`, the queue of the node.
 //! - `host` runs the node, and `cluster` connects it to its peers. An [`Operator`] gives it orders.
 //! - [`directory`] has the files of a node, and [`Local`] runs statements on them without a server.
-//! - `gate` sets the terms for each new client. `tls` encrypts connections, with the files of [`certificates`].
+//! - `gate` sets the terms for each new client. `tls` encrypts connections, with the files of [`certificates`], which
+//!   `renewal` reads again.
 
 pub mod certificates;
 mod checksum;
 mod cluster;
 pub mod directory;
+mod expiry;
 mod failure;
 mod gate;
 mod host;
@@ -27,6 +29,7 @@ mod observer;
 mod orphans;
 mod passwords;
 mod process;
+mod renewal;
 mod runtime;
 pub mod script;
 mod server;
@@ -35,6 +38,8 @@ mod space;
 mod tls;
 mod unix;
 mod worker;
+#[doc(hidden)]
+pub mod x509;
 
 pub use cluster::{Checks, Member, MemberState, Operator, OperatorError, Role, Status, backup_of_stopped, found};
 pub use engine::node::ReplicaState;

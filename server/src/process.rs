@@ -122,6 +122,9 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
         end: impl Future<Output = ()> + Send + 'static,
     ) -> Result<Ending, Error> {
         let Self { host, hub, reception, gate, password, departures } = self;
+        if let Some(tls) = gate.tls() {
+            hub.runtime.spawn(Box::pin(tls.watch(hub.clone())));
+        }
         let (runtime, clients) = (Arc::clone(&hub.runtime), Clients::new(hub.clone(), gate));
         let doors = open_doors(host.is_alone(), listeners, clients.clone(), reception, ready);
         let mut refusal = password.settle_before(doors, host.is_alone(), &hub);

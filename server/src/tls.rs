@@ -19,6 +19,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use crate::certificates::{CA_CERTIFICATE, Error, NODE_CERTIFICATE, NODE_KEY, PEER_NAME, read};
+use crate::expiry::Validity;
+use crate::x509;
 
 #[derive(Clone)]
 pub struct Tls {
@@ -28,6 +30,7 @@ pub struct Tls {
     /// Why other nodes would refuse this one, if they would.
     flaw: Option<rustls::Error>,
     certificate_hash: Option<Vec<u8>>,
+    pub validities: [Validity; 2],
 }
 
 impl Tls {
@@ -45,6 +48,7 @@ impl Tls {
         chain: &[CertificateDer<'static>],
         key: &PrivateKeyDer<'static>,
     ) -> Result<Self, Box<dyn std::error::Error>> {
+        let validities = Validity::of(chain, &roots)?;
         let roots = trust(roots)?;
         let server = || ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let clients = server()?.with_no_client_auth().with_single_cert(chain.into(), key.clone_key())?;
@@ -58,6 +62,7 @@ impl Tls {
             dialer: Arc::new(dialer.with_client_auth_cert(chain.into(), key.clone_key())?).into(),
             flaw: check_peer(roots, chain).err(),
             certificate_hash: certificate_hash(&chain[0]),
+            validities,
         })
     }
 
@@ -125,8 +130,7 @@ pub fn check_peer(roots: Arc<RootCertStore>, chain: &[CertificateDer<'_>]) -> Re
 /// `tls-server-end-point` of RFC 5929, which uses the hash function of the certificate's signature. `None` if the signature does
 /// not name one, as with Ed25519.
 fn certificate_hash(certificate: &[u8]) -> Option<Vec<u8>> {
-    #[expect(clippy::redundant_closure_for_method_calls, reason = "the method itself is not general over lifetimes")]
-    let parts = yasna::parse_der(certificate, |reader| reader.collect_sequence_of(|part| part.read_der())).ok()?;
+    let parts = x509::sequence(certificate)?;
     let [_content, algorithm, _signature] = &parts[..] else { return None };
     let known = [
         (&digest::SHA256, [alg_id::ECDSA_SHA256, alg_id::RSA_PKCS1_SHA256]),

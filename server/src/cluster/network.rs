@@ -13,9 +13,9 @@ use super::orders::{Answer, Order};
 use super::{Cluster, Event};
 use crate::failure::Error;
 use crate::hub::{Hub, Message};
+use crate::renewal::SharedTls;
 use crate::runtime::{self, Listener, Origin, Runtime, Socket};
 use crate::settings::Settings;
-use crate::tls::Tls;
 
 /// The time for a connection and its greetings.
 const HANDSHAKE: Duration = Duration::from_secs(2);
@@ -55,11 +55,11 @@ impl Addresses {
 pub struct Network {
     pub runtime: Arc<dyn Runtime>,
     /// With this, both ends of each TCP connection must have a certificate.
-    tls: Option<Tls>,
+    tls: Option<SharedTls>,
 }
 
 impl Network {
-    pub fn new(runtime: Arc<dyn Runtime>, tls: Option<Tls>) -> Self {
+    pub fn new(runtime: Arc<dyn Runtime>, tls: Option<SharedTls>) -> Self {
         Self { runtime, tls }
     }
 
@@ -67,7 +67,7 @@ impl Network {
     pub async fn dial(&self, address: &str) -> io::Result<Socket> {
         let socket = self.in_time(HANDSHAKE, self.runtime.connect(address)).await?;
         let Some(tls) = &self.tls else { return Ok(socket) };
-        Ok(Box::new(self.in_time(HANDSHAKE, tls.dial_peer(socket)).await?))
+        Ok(Box::new(self.in_time(HANDSHAKE, tls.get().dial_peer(socket)).await?))
     }
 
     /// Connects to a node, as the node `own`.
@@ -139,7 +139,7 @@ impl Reception {
     async fn receive(&self, mut socket: Socket, origin: Origin) -> io::Result<()> {
         let permit = self.handshakes.try_acquire().map_err(|_| io::Error::other("too many connections are new"))?;
         if let Some(tls) = self.network.tls.as_ref().filter(|_| origin != Origin::Unix) {
-            socket = Box::new(self.network.in_time(HANDSHAKE, tls.accept_peer(socket)).await?);
+            socket = Box::new(self.network.in_time(HANDSHAKE, tls.get().accept_peer(socket)).await?);
         }
         let greeting = self.network.in_time(HANDSHAKE, frame::read_greeting(&mut socket)).await?;
         drop(permit);

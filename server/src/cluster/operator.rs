@@ -15,6 +15,7 @@ use tokio::net::{UnixListener, UnixStream};
 use super::frame::{self, Greeting};
 use super::{Answer, Network, Order, Status, backup};
 use crate::process::Listeners;
+use crate::renewal::SharedTls;
 use crate::runtime::{Runtime, Socket, real};
 use crate::tls::Tls;
 
@@ -48,7 +49,8 @@ pub struct Operator {
 impl Operator {
     /// `target` is the directory of a running node, or its peer address. That needs `certificates` if the node has some.
     pub fn connect(target: &str, certificates: Option<&Path>) -> Result<Self, OperatorError> {
-        let tls = certificates.map(Tls::load_for_peer).transpose().map_err(crate::Error::from)?;
+        let load = |directory| SharedTls::new(directory, Tls::load_for_peer);
+        let tls = certificates.map(load).transpose().map_err(crate::Error::from)?;
         let is_directory = Path::new(target).is_dir();
         if !is_directory && target.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
             return Err(OperatorError::Target(target.into()));

@@ -45,6 +45,7 @@ pub(super) struct Counters {
     by_category: [(Category, Histogram); 4],
     errors: ByLabel<Counter>,
     pub backups: Backups,
+    pub expiries: ByLabel<Gauge>,
     deadlocks: Counter,
     serialization_failures: Counter,
     commits: Counter,
@@ -62,6 +63,7 @@ impl Counters {
             durations,
             errors: Family::default(),
             backups: Backups::default(),
+            expiries: Family::default(),
             deadlocks: Counter::default(),
             serialization_failures: Counter::default(),
             commits: Counter::default(),
@@ -94,6 +96,8 @@ impl Counters {
     fn register(&self, registry: &mut Registry) {
         let help = "The time from the start of a statement to its end";
         registry.register("statement_duration_seconds", help, self.durations.clone());
+        let help = "When a certificate that is in use expires";
+        registry.register("certificate_expiry_timestamp_seconds", help, self.expiries.clone());
         registry.register("errors", "Errors of sessions, by the class of their SQLSTATE", self.errors.clone());
         self.backups.register(registry);
         for (name, help, counter) in [

@@ -25,6 +25,7 @@ pub(crate) use self::facts::{Figures, node_facts};
 use self::metrics::Counters;
 pub(crate) use self::signals::monitored;
 pub(crate) use self::turns::Turns;
+use crate::expiry::Validity;
 use crate::failure::Error;
 use crate::runtime::Runtime;
 use crate::settings::SharedSettings;
@@ -43,6 +44,10 @@ impl Observation {
             settings.get().audit_log.clone().map(|path| AuditLog::open(path, Arc::clone(&runtime))).transpose()?;
         let recorder = Arc::new(Recorder { settings, runtime, audit, counters: Counters::new() });
         Ok(Self { monitor: Monitor::new(Arc::clone(&recorder) as _), recorder })
+    }
+
+    pub fn note_expiry(&self, Validity { file, until, .. }: &Validity) {
+        self.recorder.counters.expiries.get_or_create(&[("file", (*file).into())]).set(until.as_second());
     }
 
     /// Records a reset before it happens. It must not happen if this fails.

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use engine::sql::{self, ServerSetting, ServerSettings, SessionDefault, SqlState};
 use engine::storage::Engine;
+use tokio::sync::Notify;
 
 use super::error::Error;
 use super::sources::{Assignment, Layers, Origin, Sources};
@@ -22,6 +23,7 @@ pub struct SharedSettings {
     session_defaults: Arc<RwLock<Arc<[SessionDefault]>>>,
     /// Locked during a change. `None` if a program has given the values.
     loaded: Option<Arc<Mutex<Loaded>>>,
+    reloads: Arc<Notify>,
 }
 
 /// Takes the values after each change.
@@ -48,7 +50,7 @@ impl SharedSettings {
     /// Settings that never change.
     pub fn new(settings: Settings) -> Self {
         let session_defaults = Arc::new(RwLock::new(sessions::defaults(&settings, None)));
-        Self { current: Arc::new(RwLock::new(Arc::new(settings))), session_defaults, loaded: None }
+        Self { current: Arc::new(RwLock::new(Arc::new(settings))), session_defaults, loaded: None, reloads: Arc::default() }
     }
 
     /// Reads the sources, and what ALTER SYSTEM has left in the directory that they name.
@@ -86,8 +88,9 @@ impl SharedSettings {
     }
 
     /// Reads the files again. Returns a sentence for each setting that needs a restart, and logs it too. After an error,
-    /// nothing has changed.
+    /// no setting has changed. Either way, the server then reads its certificates again.
     pub fn reload(&self) -> Result<Vec<String>, Error> {
+        self.reloads.notify_one();
         let Some(mut loaded) = self.loaded() else { return Ok(Vec::new()) };
         let layers = Layers {
             file: loaded.file.as_deref().map(file::read).transpose()?.unwrap_or_default(),
@@ -96,6 +99,11 @@ impl SharedSettings {
         };
         let next = self.next(&layers, loaded.engine)?;
         Ok(self.adopt(&mut loaded, layers, next))
+    }
+
+    /// Waits until there was a [reload](Self::reload) since the last such wait. Only one task may use this.
+    pub(crate) async fn reload_requested(&self) {
+        self.reloads.notified().await;
     }
 
     /// Tells which engine the store has, so that no change is accepted with which it would not open again.
