@@ -52,8 +52,8 @@ pub enum Error {
     #[error("cannot use {} for TLS: {reason}", path.display())]
     Invalid { path: PathBuf, reason: String },
     #[error(
-        "other nodes would refuse {}: {reason}; it must be signed by ca.crt and have the name {PEER_NAME}, \
-         as those of `orrery certs` do",
+        "other nodes would refuse {}: {reason}; it must be signed by ca.crt, have the name {PEER_NAME}, \
+         and allow both serverAuth and clientAuth, as those of `orrery certs` do",
         path.display()
     )]
     NoPeer { path: PathBuf, reason: String },

@@ -13,7 +13,7 @@ use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, alg_id};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::server::{ParsedCertificate, VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -94,7 +94,12 @@ impl Tls {
     }
 
     pub async fn dial_peer<S: AsyncRead + AsyncWrite + Unpin>(&self, stream: S) -> io::Result<TlsStream<S>> {
-        Ok(self.dialer.connect(peer_name(), stream).await?.into())
+        self.dialer.connect(peer_name(), stream).await.map(Into::into).map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
+                io::Error::other("it has closed the connection before TLS began; does it run with --certificates?")
+            }
+            _ => error,
+        })
     }
 }
 
@@ -120,11 +125,14 @@ pub fn trust(certificates: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertS
     Ok(Arc::new(roots))
 }
 
-/// Checks a certificate and its intermediates as a node that dials would.
+/// Checks a certificate and its intermediates as other nodes would: one that dials, and one that is dialled.
 pub fn check_peer(roots: Arc<RootCertStore>, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
-    let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
-    let verifier = verifier.map_err(|error| rustls::Error::General(error.to_string()))?;
-    verifier.verify_server_cert(&chain[0], &chain[1..], &peer_name(), &[], UnixTime::now()).map(drop)
+    let unusable = |error: VerifierBuilderError| rustls::Error::General(error.to_string());
+    let dialer =
+        WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build().map_err(unusable)?;
+    dialer.verify_server_cert(&chain[0], &chain[1..], &peer_name(), &[], UnixTime::now())?;
+    let acceptor = WebPkiClientVerifier::builder_with_provider(roots, provider()).build().map_err(unusable)?;
+    acceptor.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).map(drop)
 }
 
 /// `tls-server-end-point` of RFC 5929, which uses the hash function of the certificate's signature. `None` if the signature does

@@ -29,6 +29,9 @@ const MAX_GREETING: usize = 1 << 20;
 /// The most bytes in a frame. The log of a node that was alone can have an entry of 256 MiB.
 const MAX_FRAME: usize = 272 << 20;
 
+/// How TLS answers bytes that are no handshake. No length of a greeting begins so.
+const TLS_ALERT: [u8; 2] = [21, 3];
+
 const MESSAGE: u8 = 0;
 const SIGNAL: u8 = 1;
 
@@ -165,7 +168,11 @@ pub async fn read_answer(socket: &mut Socket) -> io::Result<Answer> {
 }
 
 async fn read_record(socket: &mut Socket) -> io::Result<Vec<u8>> {
-    let mut content = vec![0; checked(socket.read_u32().await?, MAX_GREETING)?];
+    let length = socket.read_u32().await?;
+    if length.to_be_bytes().starts_with(&TLS_ALERT) {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "the other end uses TLS: add --certificates DIR"));
+    }
+    let mut content = vec![0; checked(length, MAX_GREETING)?];
     socket.read_exact(&mut content).await?;
     Ok(content)
 }
