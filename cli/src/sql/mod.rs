@@ -4,9 +4,9 @@ mod describe;
 mod input;
 mod remote;
 mod shell;
+mod sources;
 mod table;
 
-use std::fs::File;
 use std::io::{self, BufReader, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -23,6 +23,7 @@ use input::Input;
 use remote::Remote;
 use remote::url::{self, Url};
 use shell::Shell;
+use sources::{Source, Sources};
 use table::Style;
 
 use crate::key::KeyFlag;
@@ -36,13 +37,9 @@ pub struct Arguments {
     /// Or the URL of a server, such as `postgres://ann@127.0.0.1:5433`
     #[arg(value_name = "DIRECTORY|URL")]
     target: PathBuf,
-    /// Run the statements of a file
-    #[arg(short, long, value_name = "FILE", conflicts_with = "command")]
-    file: Option<PathBuf>,
-    /// Run these statements, in one transaction unless they say otherwise
-    #[arg(short, long, value_name = "SQL")]
-    command: Option<String>,
-    /// End a script at the first statement that fails
+    #[command(flatten)]
+    sources: Sources,
+    /// End at the first statement that fails
     #[arg(long)]
     stop_on_error: bool,
     /// The storage engine of a new directory: btree (the default), lsm, bitcask, or that of a plugin. An existing one must
@@ -83,17 +80,7 @@ const COMMAND_FAILED: u8 = 1;
 const SCRIPT_FAILED: u8 = 3;
 
 pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode> {
-    // Not locked, because the prompt for a password reads it too.
-    let stdin = || BufReader::new(io::stdin());
-    let mut input = match &arguments.file {
-        Some(path) if path.as_os_str() != "-" => {
-            let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-            Input::new(BufReader::new(file), Some(path.display().to_string()))
-        }
-        _ if arguments.command.is_some() => Input::new(stdin(), None),
-        None if io::stdin().is_terminal() => Input::terminal()?,
-        _ => Input::new(stdin(), Some("<stdin>".into())),
-    };
+    let sources = arguments.sources.open()?;
     let database = open(&arguments.target, arguments.engine, &arguments.flags, &arguments.key, plugins)?;
     let output = io::BufWriter::new(io::stdout().lock());
     let mut shell = Shell {
@@ -103,11 +90,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
         shows_time: false,
         output,
     };
-    let result = match &arguments.command {
-        Some(command) => shell.command(command, &mut input).map(|succeeded| if succeeded { 0 } else { COMMAND_FAILED }),
-        None => shell.script(&mut input).map(|succeeded| if succeeded { 0 } else { SCRIPT_FAILED }),
-    };
-    let result = result.and_then(|code| Ok(shell.output.flush().map(|()| code)?));
+    let result = run_all(&mut shell, sources).and_then(|code| Ok(shell.output.flush().map(|()| code)?));
     match result {
         // The reader has closed the pipe, as `head` does. That is no error.
         Err(error) if is_broken_pipe(&error) => Ok(ExitCode::SUCCESS),
@@ -115,8 +98,23 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     }
 }
 
-pub fn is_url(target: &Path) -> bool {
-    url::after_scheme(&target.to_string_lossy()).is_some()
+/// Returns the exit code of the last source that has failed, or 0.
+fn run_all(shell: &mut Shell<impl Write>, sources: Vec<Source<Input>>) -> anyhow::Result<u8> {
+    let mut copy_data = Input::new(BufReader::new(io::stdin()), None);
+    let mut code = 0;
+    for source in sources {
+        let (succeeded, code_of_failure) = match source {
+            Source::Command(text) => (shell.command(&text, &mut copy_data)?, COMMAND_FAILED),
+            Source::Script(mut input) => (shell.script(&mut input)?, SCRIPT_FAILED),
+        };
+        if !succeeded {
+            code = code_of_failure;
+            if shell.stops_on_error {
+                break;
+            }
+        }
+    }
+    Ok(code)
 }
 
 pub fn open(
