@@ -1,8 +1,10 @@
 //! The forms of values: how a setting is read from text, and shown. Units are those of PostgreSQL.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use engine::storage::Engine;
@@ -98,7 +100,11 @@ impl Form for Address {
     type Value = SocketAddr;
 
     fn parse(&self, text: &str) -> Option<SocketAddr> {
-        text.parse().ok()
+        text.parse().ok().or_else(|| {
+            let (host, port) = text.rsplit_once(':')?;
+            let port = port.parse().ok()?;
+            Some(SocketAddr::new(resolve(host)?, port))
+        })
     }
 
     fn show(&self, address: &SocketAddr) -> String {
@@ -106,11 +112,29 @@ impl Form for Address {
     }
 
     fn allowed(&self) -> String {
-        "an IP address with a port, such as 127.0.0.1:5433".into()
+        "an IP address, a known host name or *, with a port, such as 127.0.0.1:5433".into()
     }
 
     fn placeholder(&self) -> &'static str {
         "ADDRESS:PORT"
+    }
+}
+
+/// One address of a host, of IPv4 if it has one. Settings are parsed again and again, so the first answer is kept: a name server
+/// that fails later must neither hold up the node, nor make a setting invalid.
+fn resolve(host: &str) -> Option<IpAddr> {
+    static KNOWN: Mutex<BTreeMap<String, IpAddr>> = Mutex::new(BTreeMap::new());
+    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let earlier = known().get(host).copied();
+    match host {
+        "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
+        "*" => Some(Ipv4Addr::UNSPECIFIED.into()),
+        // The system would complete a mistyped address such as 10.1.2.
+        _ if !host.contains(char::is_alphabetic) => None,
+        _ => earlier.or_else(|| {
+            let found = (host, 0).to_socket_addrs().ok()?.min_by_key(SocketAddr::is_ipv6)?;
+            Some(*known().entry(host.into()).or_insert(found.ip()))
+        }),
     }
 }
 
