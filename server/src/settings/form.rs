@@ -414,7 +414,7 @@ impl<F: Form + Copy> Form for Deliberate<F> {
     type Value = Option<F::Value>;
 
     fn parse(&self, text: &str) -> Option<Self::Value> {
-        if text == "off" { Some(None) } else { self.0.parse(text).map(Some) }
+        if text.trim().is_empty() { None } else { Optional(self.0).parse(text) }
     }
 
     fn show(&self, value: &Self::Value) -> String {
