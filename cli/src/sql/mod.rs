@@ -117,6 +117,10 @@ fn run_all(shell: &mut Shell<impl Write>, sources: Vec<Source<Input>>) -> anyhow
     Ok(code)
 }
 
+pub fn is_url(target: &Path) -> bool {
+    url::after_scheme(&target.to_string_lossy()).is_some()
+}
+
 pub fn open(
     target: &Path,
     engine: Option<Engine>,
