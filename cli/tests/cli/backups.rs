@@ -1,14 +1,14 @@
 //! `orrery backup` and `orrery restore`
 
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::nodes::{Node, fails, stored, succeeds};
 use crate::sql::sql;
-use crate::support::{Served, orrery};
+use crate::support::{Served, orrery, text};
 
 fn at(place: &Path, name: &str) -> String {
     place.join(name).display().to_string()
@@ -46,7 +46,7 @@ fn a_backup_of_a_cluster_at_work_becomes_a_new_cluster() {
         });
         let output = orrery().args(["backup", &second.peers, &file]).output();
         is_done.store(true, Ordering::Relaxed);
-        crate::support::text(&output.unwrap())
+        text(&output.unwrap())
     });
     assert_eq!(succeeds(&["restore", "--check", &file]), output);
     shell.kill().unwrap();
@@ -132,4 +132,29 @@ fn a_restore_that_fails_leaves_nothing() {
         }
         assert_eq!((names(place.path()), names(&empty).len()), (vec!["backup".into(), "empty".into()], 0));
     }
+}
+
+#[test]
+fn a_backup_goes_through_pipes_unless_they_are_cut() {
+    let place = tempfile::tempdir().unwrap();
+    let [data, copy, named] = ["data", "copy", "pipe"].map(|name| at(place.path(), name));
+    succeeds(&["sql", &data, "-c", "CREATE TABLE t AS SELECT 7"]);
+    let backup =
+        |to: &str| orrery().args(["backup", &data, to]).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+
+    let mut writer = backup("-");
+    text(&orrery().args(["restore", "-", &copy]).stdin(writer.stdout.take().unwrap()).output().unwrap());
+    assert!(writer.wait().unwrap().success());
+    assert_eq!(succeeds(&["sql", &copy, "-c", "TABLE t"]), "7\n");
+
+    assert!(Command::new("mkfifo").arg(&named).status().unwrap().success());
+    let mut writer = backup(&named);
+    succeeds(&["restore", &named, "--check"]);
+    assert!(writer.wait().unwrap().success());
+
+    // The whole backup fits into the pipe, so no write fails.
+    let mut writer = backup("-");
+    writer.stdout.take().unwrap().read_exact(&mut [0; 10]).unwrap();
+    assert_eq!(writer.wait().unwrap().code(), Some(1));
+    fails(&["restore", "-", "--check"], "cannot restore standard input");
 }

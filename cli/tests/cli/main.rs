@@ -2,6 +2,7 @@
 
 mod backups;
 mod bench;
+mod certificates;
 mod cluster;
 mod demo;
 mod deploying;
@@ -11,6 +12,8 @@ mod life_cycle;
 mod monitoring;
 mod nodes;
 mod outdated;
+mod passwords;
+mod permissions;
 mod remote;
 mod serving;
 mod settings;

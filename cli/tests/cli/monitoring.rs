@@ -15,7 +15,7 @@ use tokio_postgres::{Client, NoTls};
 use crate::support::{Served, orrery, run};
 
 /// Starts a server whose log goes to the file `log`. Returns the rest of its standard output too.
-fn serve(place: &Path, flags: &[&str]) -> (Served, impl Iterator<Item = String> + use<>) {
+pub fn serve(place: &Path, flags: &[&str]) -> (Served, impl Iterator<Item = String> + use<>) {
     let mut command = orrery();
     command.current_dir(place).env_remove("RUST_LOG").args(["serve", "--data", "data", "--listen", "127.0.0.1:0"]);
     command.args(flags).stdout(Stdio::piped()).stderr(File::create(place.join("log")).unwrap());
@@ -33,7 +33,7 @@ async fn connect(server: &Served, login: &str) -> Result<Client, tokio_postgres:
 }
 
 /// The status and the body of the response to a request such as `GET /health`.
-fn http(address: &str, request: &str) -> (u16, String) {
+pub fn http(address: &str, request: &str) -> (u16, String) {
     let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
     write!(stream, "{request} HTTP/1.0\r\n\r\n").unwrap();
     stream.read_to_string(&mut response).unwrap();

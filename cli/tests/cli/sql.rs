@@ -103,3 +103,13 @@ Referenced by:
     let shape = output.replace(|c: char| c.is_ascii_digit(), "");
     assert_eq!(shape, "Timing is on.\n\nTime: . ms\nTiming is off.\n\n");
 }
+
+#[test]
+fn commands_and_files_run_in_their_order() {
+    let place = tempfile::tempdir().unwrap();
+    let flags = ["--stop-on-error", "-c", "SELECT 1", "-f", "-", "-c", "wrong", "-c", "SELECT 3"];
+    for (flags, expected) in [(&flags[..], "1\n2\n"), (&flags[1..], "1\n2\n3\n")] {
+        let (output, _, code) = sql(place.path(), flags, "SELECT 2;");
+        assert_eq!((output.as_str(), code), (expected, 1));
+    }
+}

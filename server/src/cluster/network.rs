@@ -149,7 +149,7 @@ impl Reception {
                 self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
             }
             (Greeting::ResetPassword(password), _) => {
-                let refusal = crate::passwords::reset(password, origin, &self.hub).await.err();
+                let refusal = Box::pin(crate::passwords::reset(password, origin, &self.hub)).await.err();
                 let answer = refusal.map_or(Answer::Done, Answer::Refused);
                 self.network.in_time(HANDSHAKE, frame::write(&mut socket, &answer)).await
             }

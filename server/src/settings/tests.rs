@@ -122,9 +122,12 @@ fn a_mistake_has_its_place_and_a_remedy() {
 }
 
 #[test]
-fn an_empty_key_file_does_not_turn_encryption_off() {
-    for error in [refusal("", &[("ORRERY_KEY_FILE", "")]), refusal("key_file = ''", &[])] {
-        assert!(error.ends_with(r#"key_file cannot be ""; it must be a path; or off"#), "{error}");
+fn an_empty_path_turns_no_protection_off() {
+    for name in ["key_file", "audit_log", "certificates", "initial_password_file"] {
+        let variable = format!("ORRERY_{}", name.to_uppercase());
+        for error in [refusal("", &[(variable.as_str(), "")]), refusal(&format!("{name} = ''"), &[])] {
+            assert!(error.ends_with(&format!(r#"{name} cannot be ""; it must be a path; or off"#)), "{error}");
+        }
     }
 }
 
