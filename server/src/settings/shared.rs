@@ -50,7 +50,12 @@ impl SharedSettings {
     /// Settings that never change.
     pub fn new(settings: Settings) -> Self {
         let session_defaults = Arc::new(RwLock::new(sessions::defaults(&settings, None)));
-        Self { current: Arc::new(RwLock::new(Arc::new(settings))), session_defaults, loaded: None, reloads: Arc::default() }
+        Self {
+            current: Arc::new(RwLock::new(Arc::new(settings))),
+            session_defaults,
+            loaded: None,
+            reloads: Arc::default(),
+        }
     }
 
     /// Reads the sources, and what ALTER SYSTEM has left in the directory that they name.
