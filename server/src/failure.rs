@@ -78,8 +78,8 @@ pub enum Error {
     )]
     OtherCluster { address: String, own: String, other: String },
     #[error(
-        "node {by} knows another process as node {id}, so {} is a copy or an old backup: use the directory on which node {id} \
-         ran last. If that is lost, choose a new directory, --join and --replace {id}. To add a node, leave out --replace",
+        "{} is a copy or an old backup: according to node {by}, node {id} has run on another directory. Use that one. If it is \
+         lost, choose a new directory, --join and --replace {id}. To add a node, leave out --replace",
         path.display()
     )]
     Copied { path: PathBuf, id: NodeId, by: NodeId },
