@@ -15,7 +15,7 @@ use super::machines::{Machine, OUTSIDE, World, spawn_on};
 use super::network::ip_of;
 use super::record::Record;
 use super::sql::Connection;
-use super::{Scenario, Trial};
+use super::{Scenario, Trial, life_cycle};
 use crate::host::{stacks, thread_cpu_us};
 use crate::run::verdict::{Finding, Verdict};
 use crate::systems::mixed::{Failure, Mix};
@@ -68,7 +68,7 @@ async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
         world.violation(Verdict::Liveness, "recovery", "setup", format!("a single node takes no tables: {failure}"))
     })?;
     if world.scenario.trials.contains(&Trial::FailedJoin) {
-        Trial::FailedJoin.hold(world).await?;
+        Trial::FailedJoin.judge(world, life_cycle::failed_join(world, &founder).await)?;
     }
     for _ in 1..world.scenario.nodes {
         world.start(&world.add_machine(false));

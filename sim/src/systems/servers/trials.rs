@@ -149,6 +149,7 @@ impl Trial {
             | Self::Copy
             | Self::Stranger
             | Self::Oversized
+            | Self::FailedJoin
             | Self::Copies
             | Self::EmptyFounder => 2,
             _ => 1,
@@ -190,6 +191,10 @@ impl Trial {
             Self::Divergence => odd_node::divergence(world, &machine).await,
             Self::WrongClock => odd_node::wrong_clock(world, &machine).await,
         };
+        self.judge(world, result)
+    }
+
+    pub(super) fn judge(self, world: &World, result: Result<(), Broken>) -> Result<(), Verdict> {
         world.record.compared("trials", 1);
         result.map_err(|Broken(message)| world.violation(Verdict::Safety, "trials", self.name(), message))
     }
