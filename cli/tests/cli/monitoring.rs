@@ -86,10 +86,30 @@ async fn metrics_count_what_clients_do() {
         assert_eq!(value(name), f64::from(expected), "{name}");
     }
     assert!(value("orrery_turn_cpu_seconds_count") >= 7.0 && value("orrery_turn_cpu_seconds_sum") > 0.0);
+    assert!(value("orrery_sync_duration_seconds_count") >= 2.0 && value("orrery_sync_duration_seconds_sum") > 0.0);
     assert!(value("orrery_store_keys") > 6_000.0);
     for name in ["orrery_pool_hits_total", "orrery_raft_applied_index", "process_cpu_seconds_total"] {
         assert!(value(name) > 0.0, "{name}");
     }
+}
+
+#[test]
+fn each_alert_has_its_metrics_and_its_remedy() {
+    let read = |file: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(file)).unwrap();
+    let (rules, manual) = (read("tools/deploy/database/alerts.yaml"), read("docs/database/alerts.md"));
+    let place = tempfile::tempdir().unwrap();
+    let succeeds = |arguments: &[&str]| run(orrery().current_dir(place.path()).args(arguments), "").status.success();
+    assert!(succeeds(&["certs", "certs"]));
+    let (_server, mut lines) = serve(place.path(), &["--metrics-listen", "127.0.0.1:0", "--certificates", "certs"]);
+    assert!(succeeds(&["backup", "data", "backup"]));
+    let (_, metrics) = http(lines.next().unwrap().split('/').nth(2).unwrap(), "GET /metrics");
+    let names: Vec<&str> = metrics.lines().filter_map(|line| line.split([' ', '{']).next()).collect();
+    for word in rules.split(|c: char| !c.is_alphanumeric() && c != '_') {
+        assert!(!word.starts_with("orrery_") || names.contains(&word), "{word} is not in {metrics}");
+        assert!(!word.starts_with("Orrery") || manual.contains(&format!("| `{word}` |")), "{word} has no remedy");
+    }
+    assert!(metrics.contains("orrery_backups_total 1\n"), "{metrics}");
+    assert!(!metrics.contains("orrery_backup_last_success_timestamp_seconds 0\n"), "{metrics}");
 }
 
 #[tokio::test]
