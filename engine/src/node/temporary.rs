@@ -9,6 +9,8 @@
 //!
 //! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the
 //! space. [`TemporaryFiles::open`] removes those that a crash has left.
+//!
+//! Files beyond a share of the [limit](Disk::open_file_limit) are opened for each access, one at a time.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -16,9 +18,10 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::Node;
 use super::commits::SPARE_SPACE;
-use crate::disk::{Disk, Error, ErrorKind, File};
+use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit};
 use crate::sql::executor::{Spill, SpillFile};
 use crate::storage::Storage;
+use engine_base::latch::Latch;
 
 const DIR: &str = "tmp";
 /// How the name of each file begins. A number follows.
@@ -32,6 +35,9 @@ const OVERHEAD: u64 = 8 << 10;
 pub struct TemporaryFiles<D: Disk> {
     disk: D,
     usage: Arc<Usage>,
+    open_files: FileQuota,
+    /// Held while a file beyond the quota is open.
+    spare_file: Arc<Latch<()>>,
 }
 
 /// What a node and its jobs tell each other about the disk.
@@ -58,7 +64,8 @@ impl<D: Disk> TemporaryFiles<D> {
                 disk.remove(&format!("{DIR}/{name}"))?;
             }
         }
-        Ok(Self { disk, usage: Arc::default() })
+        let open_files = FileQuota::for_temporary_files(&disk);
+        Ok(Self { disk, usage: Arc::default(), open_files, spare_file: Arc::default() })
     }
 }
 
@@ -72,7 +79,8 @@ impl<D: Disk> Spill for TemporaryFiles<D> {
         let share = Share { files: self.clone(), path, bytes: Cell::new(0) };
         share.grow_to(OVERHEAD)?;
         self.disk.create_dir(DIR)?;
-        let file = self.disk.open(&share.path)?;
+        let _spare = self.spare_file.write();
+        let file = Some(self.disk.open(&share.path)?).zip(self.open_files.take());
         probe!("a job has created a temporary file");
         Ok(Box::new(TemporaryFile { file, share }))
     }
@@ -88,7 +96,7 @@ struct Share<D: Disk> {
 impl<D: Disk> Share<D> {
     /// Fails if that would leave less space free than all files take.
     fn grow_to(&self, bytes: u64) -> Result<(), Error> {
-        let TemporaryFiles { disk, usage } = &self.files;
+        let TemporaryFiles { disk, usage, .. } = &self.files;
         let more = bytes.saturating_sub(self.bytes.get());
         self.bytes.set(self.bytes.get() + more);
         // Counted before the check, so that jobs which grow at the same time see each other.
@@ -109,18 +117,28 @@ impl<D: Disk> Drop for Share<D> {
 }
 
 struct TemporaryFile<D: Disk> {
-    file: D::File,
+    file: Option<(D::File, Permit)>,
     share: Share<D>,
+}
+
+impl<D: Disk> TemporaryFile<D> {
+    fn access(&self, act: impl FnOnce(&D::File) -> Result<(), Error>) -> Result<(), Error> {
+        if let Some((file, _)) = &self.file {
+            return act(file);
+        }
+        let _spare = self.share.files.spare_file.write();
+        act(&self.share.files.disk.open(&self.share.path)?)
+    }
 }
 
 impl<D: Disk> SpillFile for TemporaryFile<D> {
     fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error> {
         self.share.grow_to(OVERHEAD + offset + data.len() as u64)?;
-        self.file.write_at(data, offset)
+        self.access(|file| file.write_at(data, offset))
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> Result<(), Error> {
-        self.file.read_at(buffer, offset)
+        self.access(|file| file.read_at(buffer, offset))
     }
 }
 

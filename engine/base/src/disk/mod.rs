@@ -14,6 +14,7 @@ mod os;
 #[cfg(unix)]
 mod owner;
 mod reserve;
+mod quota;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -36,6 +37,8 @@ pub use os::{OsDisk, OsFile, OsLock, SyncMode};
 pub use owner::Owner;
 #[doc(hidden)]
 pub use reserve::Reserve;
+#[doc(hidden)]
+pub use quota::{FileQuota, Permit};
 #[doc(hidden)]
 pub use tail::{Content, TailCheck, places_of_header};
 pub use writing::{Extent, Writing};
@@ -78,6 +81,11 @@ pub trait Disk: Clone + 'static {
     /// How many bytes can still be written, if the disk can tell. Others may take them first.
     fn free_space(&self) -> Result<Option<u64>, Error> {
         Ok(None)
+    }
+    /// How many files and sockets the process may have open at once, if there is a limit. The engine then keeps at most an
+    /// eighth of them open for the tables of an LSM tree, and a sixteenth for the temporary files of a node.
+    fn open_file_limit(&self) -> Option<usize> {
+        None
     }
     /// Takes an exclusive lock on a path. Fails with [`ErrorKind::Locked`] if this or another process holds it already.
     fn lock(&self, path: &str) -> Result<Self::Lock, Error>;

@@ -239,6 +239,10 @@ impl Disk for OsDisk {
         }
     }
 
+    fn open_file_limit(&self) -> Option<usize> {
+        rustix::process::getrlimit(rustix::process::Resource::Nofile).current?.try_into().ok()
+    }
+
     fn salt(&self) -> u32 {
         RandomState::new().hash_one(0) as u32
     }

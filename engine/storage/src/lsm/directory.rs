@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use super::checks::Shadow;
-use super::handle::Places;
+use super::handle::OPEN_TABLES;
 use crate::health::fatal;
 use crate::{Engine, Error, closed};
 use engine_base::check;
-use engine_base::disk::{self, Disk, ErrorKind, File, READ_TRIES};
+use engine_base::disk::{self, Disk, ErrorKind, File, FileQuota, READ_TRIES};
 
 pub(super) const MANIFEST: &str = "manifest";
 pub(super) const NEW_MANIFEST: &str = "manifest.new";
@@ -80,7 +80,7 @@ pub(super) struct Directory<D> {
     /// The blocks that were read since then. Each table has a clone.
     pub block_reads: Arc<AtomicU64>,
     pub block_writes: u64,
-    pub places: Places,
+    pub places: FileQuota,
     /// `None` unless step checks are on.
     pub shadow: Option<Shadow>,
 }
@@ -90,6 +90,7 @@ impl<D: Disk> Directory<D> {
     /// the manifest that it sees, so no crash may bring an older one back.
     pub fn enter(disk: D, path: &str) -> Result<(Self, D::Lock), Error> {
         disk.create_dir(path)?;
+        let places = FileQuota::for_tables(&disk, OPEN_TABLES.get());
         let directory = Self {
             disk,
             path: path.to_owned(),
@@ -97,7 +98,7 @@ impl<D: Disk> Directory<D> {
             written: 0,
             block_reads: Arc::default(),
             block_writes: 0,
-            places: Places::default(),
+            places,
             shadow: check::is_on().then(Shadow::default),
         };
         let lock = directory.disk.lock(&directory.path(LOCK))?;

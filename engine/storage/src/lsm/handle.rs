@@ -7,31 +7,18 @@
 //!
 //! No read changes which files are open, so readers need no latch.
 
-use std::sync::Arc;
-
 use super::directory::{Directory, open_listed};
 use crate::Error;
-use engine_base::disk::Disk;
+use engine_base::disk::{Disk, Permit};
 
 knob! {
-    /// The most tables that keep their file open. This is half of the usual `ulimit -n`.
+    /// The most tables that keep their file open. A low [limit](Disk::open_file_limit) makes them fewer.
     pub(super) OPEN_TABLES = "lsm.open_tables", 512, at least 0
-}
-
-/// Each open table has a clone, so the count of references is the count of open files.
-#[derive(Clone, Default)]
-pub(super) struct Places(Arc<()>);
-
-impl Places {
-    fn take(&self) -> Option<Self> {
-        // One reference is that of the directory.
-        (Arc::strong_count(&self.0) <= OPEN_TABLES.get()).then(|| self.clone())
-    }
 }
 
 /// The way to the file of a table.
 pub(super) enum Handle<D: Disk> {
-    Open { file: D::File, _place: Places },
+    Open { file: D::File, _place: Permit },
     Closed(D),
 }
 

@@ -8,7 +8,7 @@ use super::directory::FileRef;
 use super::journal::sectors;
 use super::options::MAX_FILE_LEN;
 use super::state::State;
-use engine_base::disk::{Error, ErrorKind, File};
+use engine_base::disk::{Error, ErrorKind, File, Permit};
 use std::cell::RefCell;
 use std::fmt;
 use std::ops::Range;
@@ -20,6 +20,7 @@ pub struct SimFile {
     path: Rc<str>,
     contents: FileRef,
     background: RefCell<Background>,
+    _descriptor: Option<Permit>,
 }
 
 impl fmt::Debug for SimFile {
@@ -29,8 +30,8 @@ impl fmt::Debug for SimFile {
 }
 
 impl SimFile {
-    pub(super) fn new(disk: SimDisk, path: &str, contents: FileRef) -> Self {
-        Self { disk, path: path.into(), contents, background: RefCell::default() }
+    pub(super) fn new(disk: SimDisk, path: &str, contents: FileRef, descriptor: Option<Permit>) -> Self {
+        Self { disk, path: path.into(), contents, background: RefCell::default(), _descriptor: descriptor }
     }
 
     fn operate<T>(

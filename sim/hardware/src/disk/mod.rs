@@ -23,6 +23,7 @@
 //!   once, even while the file is open or a power loss could restore it. So the disk can hold more than its capacity
 //!   for a while.
 //! - The disk comes back with an older image ([`SimDisk::restore_image`]) or empty ([`SimDisk::wipe`]).
+//! - The process has too many open files ([`SimDisk::limit_open_files`]).
 //! - One chosen operation fails, or ends the process ([`SimDisk::aim`]).
 //! - Operations stall. All operations take virtual time, but the disk only adds it up. The host asks for the sum with
 //!   [`SimDisk::take_busy_us`], and lets that time pass before it sends what the process wants to send.
@@ -60,7 +61,7 @@ pub use decisions::{Decision, Kind};
 pub use file::SimFile;
 pub use options::{DeviceOptions, DiskOptions, MAX_FILE_LEN, SECTOR};
 
-use engine_base::disk::{Disk, Error, ErrorKind};
+use engine_base::disk::{Disk, Error, ErrorKind, FileQuota, Permit};
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng as _;
 use state::State;
@@ -131,6 +132,7 @@ impl SimDisk {
         state.running = true;
         state.powered = true;
         state.epoch += 1;
+        state.open_files = None;
         self.epoch.set(state.epoch);
     }
 
@@ -276,6 +278,17 @@ impl SimDisk {
         self.state.borrow().counters
     }
 
+    /// Lets at most so many further files be open at once, until the next restart. Sockets can share the returned quota.
+    #[doc(hidden)]
+    pub fn limit_open_files(&self, limit: usize) -> FileQuota {
+        self.state.borrow_mut().open_files.insert((limit, FileQuota::new(limit))).1.clone()
+    }
+
+    fn descriptor(&self, operation: &'static str, path: &str) -> Result<Option<Permit>, Error> {
+        let refusal = || Error::new(operation, path, ErrorKind::Other("too many open files".into()));
+        self.state.borrow().open_files.as_ref().map(|(_, quota)| quota.take().ok_or_else(refusal)).transpose()
+    }
+
     /// Whether the process of this handle still runs. A dead one must not be blamed for what a later one does.
     fn is_alive(&self) -> bool {
         let state = self.state.borrow();
@@ -312,8 +325,9 @@ impl Disk for SimDisk {
     type Lock = SimLock;
 
     fn open(&self, path: &str) -> Result<SimFile, Error> {
+        let descriptor = self.descriptor("open", path)?;
         let contents = self.operate("open", path, Kind::Name, |state, _| state.open(path))?;
-        Ok(SimFile::new(self.clone(), path, contents))
+        Ok(SimFile::new(self.clone(), path, contents, descriptor))
     }
 
     fn exists(&self, path: &str) -> Result<bool, Error> {
@@ -339,6 +353,7 @@ impl Disk for SimDisk {
     }
 
     fn list(&self, dir: &str) -> Result<Vec<String>, Error> {
+        self.descriptor("list", dir)?;
         self.operate("list", dir, Kind::Look, |state, _| state.names.list(dir))
     }
 
@@ -347,6 +362,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir(&self, dir: &str) -> Result<(), Error> {
+        self.descriptor("sync directory", dir)?;
         self.operate("sync directory", dir, Kind::Sync, |state, ordinal| {
             state.counters.directory_syncs += 1;
             // Unlike a file, a directory keeps its changes unsynced when its sync fails.
@@ -366,6 +382,10 @@ impl Disk for SimDisk {
         let free =
             state.capacity.map(|capacity| capacity.saturating_sub(state.account.sectors) * state.sector() as u64);
         Ok(free)
+    }
+
+    fn open_file_limit(&self) -> Option<usize> {
+        self.state.borrow().open_files.as_ref().map(|(limit, _)| *limit)
     }
 
     fn salt(&self) -> u32 {

@@ -11,7 +11,7 @@ use super::journal::Survival;
 use super::old_blocks::OldBlocks;
 use super::options::{DeviceOptions, DiskOptions};
 use super::tripwire::Tripwire;
-use engine_base::disk::ErrorKind;
+use engine_base::disk::{ErrorKind, FileQuota};
 use std::collections::BTreeMap;
 
 pub(super) struct State {
@@ -58,6 +58,8 @@ pub(super) struct State {
     /// By path: the id of the lock.
     pub(super) locks: BTreeMap<String, u64>,
     next_lock: u64,
+    /// See [`super::SimDisk::limit_open_files`].
+    pub(super) open_files: Option<(usize, FileQuota)>,
     pub(super) counters: Counters,
 }
 
@@ -118,6 +120,7 @@ impl State {
             saved_image: None,
             locks: BTreeMap::new(),
             next_lock: 0,
+            open_files: None,
             counters: Counters::default(),
         }
     }

@@ -274,6 +274,10 @@ impl<D: Disk> Disk for DeferringDisk<D> {
         if self.is_behind() { Ok(Some(0)) } else { Ok(self.disk.free_space()?.map(|free| free + self.reserved())) }
     }
 
+    fn open_file_limit(&self) -> Option<usize> {
+        self.disk.open_file_limit()
+    }
+
     fn lock(&self, path: &str) -> Result<Self::Lock, Error> {
         if self.state.read().defers() && !self.disk.exists(path)? {
             return Ok(None);

@@ -162,6 +162,10 @@ impl<D: Disk> Disk for EncryptedDisk<D> {
         self.disk.is_name_synced(path)
     }
 
+    fn open_file_limit(&self) -> Option<usize> {
+        self.disk.open_file_limit()
+    }
+
     fn lock(&self, path: &str) -> Result<Self::Lock, Error> {
         self.disk.lock(path)
     }
