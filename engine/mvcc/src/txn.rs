@@ -430,7 +430,9 @@ impl Txn {
 
 /// Writes that move to the store.
 impl Txn {
-    pub(super) fn buffered(&self) -> usize {
+    /// The bytes of the writes that are in memory.
+    #[doc(hidden)]
+    pub fn buffered(&self) -> usize {
         self.overflow.buffered
     }
 

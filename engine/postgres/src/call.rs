@@ -7,10 +7,11 @@ use engine::disk::Disk;
 use engine::node::protocol::{Reply, ReplyBody, Request};
 use engine::node::{self, Node, Parsed};
 use engine::sql::monitor::Monitor;
-use engine::sql::{Description, Inbox, Notice, Reported};
+use engine::sql::{Description, Inbox, Notice, Reported, SessionState};
 use engine::storage::Storage;
 
 use crate::checks::NodeView;
+use crate::stream::size_of_output;
 
 /// A request, and what the node must know about it besides.
 #[derive(Debug)]
@@ -61,6 +62,8 @@ pub struct Response {
     /// `None` if no setting has changed.
     pub(crate) reported: Option<Reported>,
     pub(crate) may_have_temporary_tables: bool,
+    /// The memory that the node keeps for the session.
+    pub(crate) held_bytes: usize,
     /// It comes with the reply that opens the session.
     pub(crate) inbox: Option<Arc<Inbox>>,
     /// `None` unless step checks run.
@@ -71,7 +74,12 @@ impl Response {
     /// Completes a reply that a node has handed out in its last turn.
     pub fn collect<D: Disk, S: Storage>(node: &mut Node<D, S>, reply: Arc<Reply>) -> Self {
         let is_checked = should_check!("a connection knows the state of its transaction");
+        let rows = if let ReplyBody::Executed { output, .. } = &reply.body { size_of_output(output) } else { 0 };
+        let txn = node.session_state(reply.client).and_then(SessionState::txn);
+        // Locks and the records for a rollback take about as much again as the writes.
+        let held_bytes = rows + txn.map_or(0, |txn| 2 * txn.buffered());
         Self {
+            held_bytes,
             notices: node.take_full_notices(reply.client),
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),

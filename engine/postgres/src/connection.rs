@@ -10,6 +10,7 @@ use std::task::{Context, Poll, Waker};
 use bytes::Bytes;
 use engine::node::protocol::{ClientId, Request};
 use engine::raft::NodeId;
+use engine::sql::memory::MemoryBudget;
 use engine::sql::{self, Output, SqlState};
 
 use crate::call::{Call, Response};
@@ -140,6 +141,11 @@ impl Connection {
         Self::new(move |port| fail(Wire::new(port, Peer::Remote), guard::too_many_connections(limit)))
     }
 
+    /// Sends a client this error at once, and reads nothing.
+    pub fn refusing_with(error: sql::Error) -> Self {
+        Self::new(move |port| fail(Wire::new(port, Peer::Remote), error.into()))
+    }
+
     fn new<F: Future<Output = Option<sql::Error>> + Send + 'static>(task: impl FnOnce(Port) -> F) -> Self {
         let port = Port::default();
         Self { task: Some(Box::pin(task(port.clone()))), port }
@@ -168,6 +174,15 @@ impl Connection {
     #[must_use]
     pub fn parsing_apart(self) -> Self {
         self.port.mailbox().parses_apart = true;
+        self
+    }
+
+    /// Counts what a new connection holds in a budget. What does not fit there fails with 53200.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, memory: MemoryBudget) -> Self {
+        self.port.mailbox().held_by_node = memory.reservation();
+        self.port.mailbox().memory = memory;
         self
     }
 
@@ -250,6 +265,8 @@ impl Connection {
         let mut mailbox = self.port.mailbox();
         let answered = (response.reply.client, response.reply.request);
         assert_eq!(mailbox.asked.take(), Some(answered), "a response answers the last call, once");
+        mailbox.held_by_node.clear();
+        mailbox.held_by_node.force(response.held_bytes);
         mailbox.response = Some(response);
     }
 

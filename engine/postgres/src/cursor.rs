@@ -88,8 +88,7 @@ impl Conversation<'_> {
             portal.life = if self.session.status() == Status::Idle { Life::Session } else { Life::SessionIfCommitted };
         }
         portal.is_binary = *is_binary;
-        self.add_portal(name.clone(), portal);
-        Ok(())
+        Ok(self.add_portal(name.clone(), portal)?)
     }
 
     /// Moves a cursor, and returns the number of rows that the motion selects.

@@ -7,21 +7,27 @@ use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 use engine::sql::client::Fetch;
+use engine::sql::memory::Reservation;
 use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Description, Kind, Output, SqlState};
 
-use crate::client::Statement;
+use crate::client::{MAX_PARSED_BYTES, Statement};
 use crate::command::Command;
 use crate::conversation::Conversation;
 use crate::cursor::Cursor;
 use crate::failure::Failure;
 use crate::message::{Backend, Bind, Frontend, Target};
+use crate::parsing::size_of_tree;
 use crate::report::{Report, tag};
 use crate::rows::Results;
+use crate::stream::{size_of_output, size_of_rows};
 use crate::value::{self, Formats, Parameter};
 
 /// The first columns that a client has seen of a prepared statement. The statement shares them with its portals.
 pub type Known = Arc<OnceLock<Arc<Description>>>;
+
+/// The memory of a prepared statement or a portal without its text and its rows.
+const OVERHEAD: usize = 1 << 10;
 
 /// A prepared statement.
 pub struct Prepared {
@@ -31,6 +37,7 @@ pub struct Prepared {
     /// The types of the columns, once the client has asked for them.
     described: Vec<Option<DataType>>,
     pub known: Known,
+    _memory: Reservation,
 }
 
 /// A statement with its parameters, which may have run.
@@ -51,6 +58,7 @@ pub struct Portal {
     pub is_binary: bool,
     /// How many of the present savepoints were set before it. ROLLBACK TO one of these closes it.
     pub savepoints: usize,
+    memory: Reservation,
 }
 
 /// What a portal ends with.
@@ -76,7 +84,14 @@ impl Portal {
             length: None,
             is_binary: false,
             savepoints: 0,
+            memory: Reservation::default(),
         }
+    }
+
+    /// The bytes of its parameters, and of the rows that it has now.
+    fn size(&self) -> usize {
+        let rows = self.results.as_ref().map_or(0, |results| size_of_output(results.output()));
+        size_of_rows(std::slice::from_ref(&self.params)) + rows
     }
 
     /// Its command, unless that has begun to run.
@@ -137,8 +152,10 @@ impl Conversation<'_> {
             .into());
         }
         let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
+        let tree = if name.is_empty() || text.len() > MAX_PARSED_BYTES { 0 } else { size_of_tree(&text) };
+        let memory = self.reserve(&name, text.len() + tree)?;
         self.statements
-            .insert(name, Prepared { text, command, params, described: Vec::new(), known: Known::default() });
+            .insert(name, Prepared { text, command, params, described: Vec::new(), known: Known::default(), _memory: memory });
         Ok(())
     }
 
@@ -151,7 +168,7 @@ impl Conversation<'_> {
         if (0..bind.params.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
             Box::pin(self.types_of_statement(&name)).await?;
         }
-        let Prepared { text, command, params, described, known } = self.prepared(&name)?;
+        let Prepared { text, command, params, described, known, .. } = self.prepared(&name)?;
         let mut values = Vec::with_capacity(bind.params.len());
         for (position, bytes) in bind.params.iter().enumerate() {
             values.push(match bytes {
@@ -170,12 +187,24 @@ impl Conversation<'_> {
         }
         let formats = Formats { codes: bind.result_formats, described: described.clone() };
         let new = Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command, values, formats) };
-        self.add_portal(portal, new);
+        self.add_portal(portal, new)?;
         self.wire.put(&Backend::BindComplete)
     }
 
-    pub fn add_portal(&mut self, name: String, portal: Portal) {
+    pub fn add_portal(&mut self, name: String, mut portal: Portal) -> Result<(), Report> {
+        portal.memory = self.reserve(&name, portal.size())?;
         self.portals.insert(name, Box::new(Portal { savepoints: self.savepoints.len(), ..portal }));
+        Ok(())
+    }
+
+    /// The memory for a prepared statement or a portal. A session has only one of each without a name.
+    fn reserve(&self, name: &str, bytes: usize) -> Result<Reservation, Report> {
+        if !name.is_empty() {
+            return Ok(self.session.port.mailbox().memory.keep(OVERHEAD + name.len() + bytes)?);
+        }
+        let mut memory = self.session.port.reservation();
+        memory.add(bytes)?;
+        Ok(memory)
     }
 
     pub fn prepared(&self, name: &str) -> Result<&Prepared, Report> {
@@ -329,7 +358,12 @@ impl Conversation<'_> {
     async fn execute_portal(&mut self, name: String, max_rows: i32) -> Result<(), Failure> {
         let most = usize::try_from(max_rows).ok().filter(|&most| most > 0).unwrap_or(usize::MAX);
         let mut portal = self.take_portal(&name)?;
+        let will_keep_rows = !name.is_empty() && portal.results.is_none();
         let result = self.run_portal(&mut portal, most).await;
+        if will_keep_rows {
+            let size = portal.size();
+            portal.memory.force(size);
+        }
         self.portals.insert(name, portal);
         result
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine::sql::SqlState;
+use engine::sql::{self, SqlState};
 
 use crate::message::MAX_LONG_MESSAGE;
 use crate::report::Report;
@@ -17,6 +17,8 @@ pub struct Guard {
     pub encryption: Encryption,
     /// The limit of connections, if the server has reached it. The client can then only cancel the work of another one.
     pub reached_limit: Option<usize>,
+    /// Like `reached_limit`, for any other reason.
+    pub refusal: Option<sql::Error>,
     /// In bytes. Before the login, no message has more than 10,000.
     pub max_message_size: usize,
     /// What the session's `idle_in_transaction_session_timeout` starts with. Like an option of the client, it overrides all defaults.
@@ -61,6 +63,7 @@ impl Guard {
             nonce,
             encryption: Encryption::Refused,
             reached_limit: None,
+            refusal: None,
             max_message_size: MAX_LONG_MESSAGE,
             idle_in_transaction_timeout: None,
         }
@@ -71,6 +74,9 @@ impl Guard {
         if self.encryption == Encryption::Required && !is_encrypted {
             let report = Report::error(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "this server requires TLS");
             return Err(report.with_hint("connect with sslmode=verify-full, and with its ca.crt as sslrootcert"));
+        }
+        if let Some(error) = &self.refusal {
+            return Err(error.clone().into());
         }
         self.reached_limit.map(too_many_connections).map_or(Ok(()), Err)
     }

@@ -7,8 +7,10 @@
 use std::sync::Arc;
 
 use engine::sql::parse_until;
+use engine::sql::memory::Reservation;
 use engine_base::latch::Latch;
 
+use crate::client::MAX_PARSED_BYTES;
 use crate::cancel::Canceller;
 use crate::connection::Effect;
 use crate::failure::Failure;
@@ -21,6 +23,23 @@ knob! {
 
 pub(crate) fn is_long(text: &str) -> bool {
     text.len() > PARSED_AT_ONCE.get()
+}
+
+/// A syntax tree takes about so many bytes for each byte of its text outside of strings.
+const TREE_RATIO: usize = 64;
+
+/// Estimates the memory for the largest syntax tree of the statements in a text.
+pub(crate) fn size_of_tree(text: &str) -> usize {
+    let (mut longest, mut length, mut is_quoted) = (0, 0, false);
+    for byte in text.bytes() {
+        match byte {
+            b'\'' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b';' => longest = longest.max(std::mem::take(&mut length)),
+            _ => length += 1,
+        }
+    }
+    TREE_RATIO * longest.max(length)
 }
 
 /// The parsing of a long text, which any thread can run.
@@ -39,11 +58,20 @@ impl Port {
         is_long(text) && self.mailbox().parses_apart
     }
 
+    /// The memory for the tree of a long text. Short texts always have room.
+    pub fn reserve_tree(&self, text: &str) -> Result<Reservation, Failure> {
+        if text.len() <= MAX_PARSED_BYTES {
+            return Ok(Reservation::default());
+        }
+        Ok(self.mailbox().memory.keep(size_of_tree(text))?)
+    }
+
     /// Parses a text, at once or apart.
     pub async fn parse<T: Send + Sync + 'static>(&self, text: &str, parse: fn(&str) -> T) -> Result<T, Failure> {
         if !self.parses_apart(text) {
             return Ok(parse(text));
         }
+        let _tree = self.reserve_tree(text)?;
         let text = text.to_owned();
         let parsed = Box::pin(self.apart(move || parse(&text))).await?;
         parsed.ok_or_else(|| self.canceller().check().expect_err("only the session itself clears a cancellation"))

@@ -11,6 +11,7 @@ use std::task::Poll;
 
 use bytes::BytesMut;
 use engine::node::protocol::ClientId;
+use engine::sql::memory::{MemoryBudget, Reservation};
 use engine::sql::{Inbox, Output};
 use engine_base::latch::Latch;
 
@@ -59,6 +60,9 @@ pub struct Mailbox {
     /// Whether the host runs parsings, and the one that it has yet to take.
     pub parses_apart: bool,
     pub parsing: Option<Parsing>,
+    pub memory: MemoryBudget,
+    /// What the node keeps for the session: its last reply, and the writes of its transaction.
+    pub held_by_node: Reservation,
 }
 
 impl Mailbox {
@@ -70,6 +74,10 @@ impl Mailbox {
 impl Port {
     pub fn mailbox(&self) -> impl DerefMut<Target = Mailbox> {
         self.0.write()
+    }
+
+    pub fn reservation(&self) -> Reservation {
+        self.mailbox().memory.reservation()
     }
 
     pub fn emit(&self, effect: Effect) {

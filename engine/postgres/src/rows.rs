@@ -81,10 +81,10 @@ impl Results {
 
     /// Joins all parts of a query's result, so that it needs the node no more. Returns the number of rows.
     pub async fn gather(&mut self, session: &mut Session) -> Result<usize, Failure> {
-        let (mut all, mut size) = (Vec::new(), 0);
+        let (mut all, mut memory) = (Vec::new(), session.port.reservation());
         while let Output::Select { rows, .. } = self.output() {
-            size += size_of_rows(rows);
-            if size > KEPT {
+            memory.add(size_of_rows(rows))?;
+            if memory.bytes() > KEPT {
                 let error = Report::error(
                     SqlState::PROGRAM_LIMIT_EXCEEDED,
                     format!("the cursor has more than {} MiB of rows", KEPT >> 20),

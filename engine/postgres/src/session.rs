@@ -11,7 +11,7 @@ use engine::node::Parsed;
 use engine::node::protocol::Reply;
 use engine::raft::NodeId;
 use engine::sql::types::{Style, Value};
-use engine::sql::{Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
+use engine::sql::{Category, Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
 
 use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
@@ -289,6 +289,10 @@ impl Session {
 
     /// Sends a statement to the node. With `takes_parts`, returns as soon as it has its first rows.
     async fn ask(&mut self, statement: &Statement, params: &[Value], takes_parts: bool) -> Result<Part, Failure> {
+        if statement.category == Category::Write && self.status() != Status::Idle {
+            self.port.mailbox().held_by_node.require_room()?;
+        }
+        let _tree = self.port.reserve_tree(&statement.sql)?;
         let mut parsed = statement.parsed.clone();
         if parsed.is_none() && self.port.parses_apart(&statement.sql) && statement.mark_sent() {
             // This spares the node the parsing. If the text has an error, the node reports it.

@@ -8,8 +8,9 @@ use std::collections::VecDeque;
 use std::ops::Deref;
 
 use engine::sql::executor::Batch;
+use engine::sql::memory::Reservation;
 use engine::sql::types::Value;
-use engine::sql::{Output, SqlState};
+use engine::sql::{self, Output, SqlState};
 use engine_base::latch::Latch;
 
 use crate::client::Answer;
@@ -23,6 +24,10 @@ pub const KEPT: usize = 256 << 20;
 
 pub fn size_of_rows(rows: &[Vec<Value>]) -> usize {
     rows.iter().map(|row| Batch::size_of(row).max(size_of_val(row))).sum()
+}
+
+pub fn size_of_output(output: &Output) -> usize {
+    if let Output::Select { rows, .. } | Output::Returning { rows, .. } = output { size_of_rows(rows) } else { 0 }
 }
 
 pub enum Part {
@@ -47,17 +52,24 @@ pub struct Stream {
     port: Port,
     /// `None` while the parts come from the job.
     kept: Latch<Option<VecDeque<Part>>>,
+    /// That of the kept parts.
+    memory: Latch<Reservation>,
+    /// Why no more parts were kept, if the host has lacked the memory.
+    refusal: Latch<Option<sql::Error>>,
 }
 
 impl Stream {
     pub fn new(port: Port) -> Self {
-        Self { port, kept: Latch::new(None) }
+        Self { memory: Latch::new(port.reservation()), port, kept: Latch::new(None), refusal: Latch::new(None) }
     }
 
     /// The next part. `None` if that is the node's reply, which the session has yet to take.
     pub async fn next(&self) -> Result<Option<Part>, Failure> {
         if let Some(kept) = &mut *self.kept.write() {
             let gone = || {
+                if let Some(error) = self.refusal.read().clone() {
+                    return error.into();
+                }
                 Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the rest of the result is gone").with_hint(
                     "fetch a large result to its end before other statements, and before the transaction ends",
                 )
@@ -77,14 +89,17 @@ impl Stream {
         while size <= KEPT
             && let Some(part) = self.port.part().await?
         {
-            if let Output::Select { rows, .. } = &part {
-                size += size_of_rows(rows);
+            let bytes = size_of_output(&part);
+            if let Err(error) = self.memory.write().add(bytes) {
+                *self.refusal.write() = Some(error);
+                break;
             }
+            size += bytes;
             parts.push_back(Part::Early(part));
         }
         self.close();
         *self.kept.write() = Some(parts);
-        Ok(size <= KEPT)
+        Ok(size <= KEPT && self.refusal.read().is_none())
     }
 
     pub fn keep_last(&self, answer: Answer) {

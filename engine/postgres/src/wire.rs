@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use engine::sql::memory::Reservation;
 use engine::sql::{Inbox, SqlState};
 
 use crate::encoding::Encoding;
@@ -23,6 +24,12 @@ knob! {
 /// Enough for the answer to a short statement.
 const FIRST_CAPACITY: usize = 1 << 10;
 
+/// A message is copied about so many times on its way to the node.
+const COPIES: usize = 4;
+
+/// After a message of this size, the input gets a new buffer, and the large one is freed.
+const LARGE_MESSAGE: usize = 64 << 10;
+
 /// Where the client is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Peer {
@@ -38,6 +45,8 @@ pub struct Wire {
     pub encoding: Encoding,
     pub max_message_size: usize,
     input: BytesMut,
+    /// That of the message that arrives, or is worked on.
+    memory: Reservation,
     output: BytesMut,
     flush_bytes: usize,
 }
@@ -45,6 +54,7 @@ pub struct Wire {
 impl Wire {
     pub fn new(port: Port, peer: Peer) -> Self {
         Self {
+            memory: port.reservation(),
             port,
             peer,
             encoding: Encoding::Utf8,
@@ -71,10 +81,17 @@ impl Wire {
         &mut self,
         decode: impl Fn(&mut BytesMut) -> Result<Option<M>, Malformed>,
     ) -> Result<Option<M>, Failure> {
+        self.memory.clear();
         loop {
+            let length = self.input.len();
             if let Some(message) = decode(&mut self.input)? {
+                if length - self.input.len() >= LARGE_MESSAGE {
+                    self.input = self.input[..].into();
+                }
                 return Ok(Some(message));
             }
+            let more = (COPIES * length).saturating_sub(self.memory.bytes());
+            self.memory.add(more).map_err(|error| Failure::End(error.into()))?;
             self.flush().await?;
             if !self.port.read(&mut self.input).await? {
                 return Ok(None);
@@ -84,6 +101,7 @@ impl Wire {
 
     /// Waits until the client has begun a message or has left, or until `inbox` has something. Returns whether it was the client.
     pub async fn await_client_or(&mut self, inbox: &Arc<Inbox>) -> Result<bool, Failure> {
+        self.memory.clear();
         if !self.input.is_empty() {
             return Ok(true);
         }

@@ -79,6 +79,8 @@ pub mod executor;
 pub mod functions;
 #[doc(hidden)]
 pub mod locking;
+#[doc(hidden)]
+pub mod memory;
 mod names;
 mod optimizer;
 mod plan;

@@ -28,8 +28,9 @@ use crate::plugin::Plugins;
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
 use crate::sql::functions::Registry;
 use crate::sql::locking::locks_first;
+use crate::sql::memory::Reservation;
 use crate::sql::types::{Column, Value};
-use crate::sql::{Block, Environment, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
+use crate::sql::{Block, Environment, Error, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
 use crate::storage::Storage;
 use engine_base::latch::Latch;
 
@@ -37,6 +38,11 @@ knob! {
     /// How many bytes of rows are a part of a result.
     PART = "node.result_part", 1 << 18, at least 0
 }
+
+/// The memory that a job needs besides that of its operators: its stack, its batches, and the buffers of its files.
+const READER_MEMORY: usize = 2 << 20;
+/// The same, with the writes that have yet to move to the store.
+const WRITER_MEMORY: usize = 16 << 20;
 
 /// Takes a part of a query's result, as an [`Output::Select`]. Breaks if nobody wants the rest.
 type TakePart<'a> = &'a mut dyn FnMut(Output) -> ControlFlow<()>;
@@ -178,6 +184,12 @@ impl Job {
         self.run_with(replica, None, &|| {}, Some(take))
     }
 
+    /// Fails the statement without running it.
+    #[doc(hidden)]
+    pub fn refuse(self, error: Error) -> Done {
+        self.done(Err(error.into()))
+    }
+
     pub fn client(&self) -> ClientId {
         self.client
     }
@@ -204,6 +216,13 @@ impl Job {
         pause: &dyn Fn(),
         take: Option<TakePart<'_>>,
     ) -> Done {
+        let budget = files.map(Spill::memory).unwrap_or_default();
+        let needed = if self.statement.statement().is_read_only() { READER_MEMORY } else { WRITER_MEMORY };
+        // Even the smallest budget has room for some jobs.
+        let _memory = match budget.keep(needed.min(budget.limit() / 8)) {
+            Ok(memory) => memory,
+            Err(error) => return self.refuse(error),
+        };
         let Signals { is_cancelled, is_handing_over } = &*self.cancelled;
         let mut hand_over = take.map(|take| {
             move |part| {
@@ -316,7 +335,8 @@ fn execute(
             && plan.streams(txn)?
             && let Some(rows) = plan.open(&environment.context(&*txn, params))?
         {
-            let last = in_parts(rows, columns, &mut |part| {
+            let memory = environment.spill.map(Spill::memory).unwrap_or_default().reservation();
+            let last = in_parts(rows, columns, memory, &mut |part| {
                 // Nobody has the whole result from now on.
                 slot = None;
                 take(part)
@@ -331,11 +351,13 @@ fn execute(
 }
 
 /// Passes all parts of a result to `take`, except for the last one.
-fn in_parts(mut source: Rows<'_>, columns: &[Column], take: TakePart<'_>) -> Result<Output, Failure> {
+fn in_parts(mut source: Rows<'_>, columns: &[Column], mut memory: Reservation, take: TakePart<'_>) -> Result<Output, Failure> {
     let part = |rows| Output::Select { columns: columns.to_vec(), rows };
     let (mut rows, mut size) = (Vec::new(), 0);
     while let Some(batch) = source.next_batch()? {
         size += batch.size() + batch.len() * size_of::<Vec<Value>>();
+        // Two earlier parts can wait for a slow client.
+        memory.add((3 * size).saturating_sub(memory.bytes()))?;
         batch.into_rows(&mut rows);
         if size > PART.get() {
             size = 0;

@@ -20,6 +20,7 @@ use super::Node;
 use super::commits::SPARE_SPACE;
 use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit};
 use crate::sql::executor::{Spill, SpillFile};
+use crate::sql::memory::MemoryBudget;
 use crate::storage::Storage;
 use engine_base::latch::Latch;
 
@@ -35,6 +36,7 @@ const OVERHEAD: u64 = 8 << 10;
 pub struct TemporaryFiles<D: Disk> {
     disk: D,
     usage: Arc<Usage>,
+    memory: MemoryBudget,
     open_files: FileQuota,
     /// Held while a file beyond the quota is open.
     spare_file: Arc<Latch<()>>,
@@ -65,7 +67,14 @@ impl<D: Disk> TemporaryFiles<D> {
             }
         }
         let open_files = FileQuota::for_temporary_files(&disk);
-        Ok(Self { disk, usage: Arc::default(), open_files, spare_file: Arc::default() })
+        Ok(Self { disk, usage: Arc::default(), memory: MemoryBudget::default(), open_files, spare_file: Arc::default() })
+    }
+
+    /// The jobs with these files share a budget, and so spill or fail before they reach `work_mem` if it runs low.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sharing(self, memory: MemoryBudget) -> Self {
+        Self { memory, ..self }
     }
 }
 
@@ -83,6 +92,10 @@ impl<D: Disk> Spill for TemporaryFiles<D> {
         let file = Some(self.disk.open(&share.path)?).zip(self.open_files.take());
         probe!("a job has created a temporary file");
         Ok(Box::new(TemporaryFile { file, share }))
+    }
+
+    fn memory(&self) -> MemoryBudget {
+        self.memory.clone()
     }
 }
 

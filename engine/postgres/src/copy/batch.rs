@@ -4,6 +4,7 @@
 //! difference: unless a trigger or a constraint acts at the end of each statement.
 
 use engine::sql::client::CopyTable;
+use engine::sql::memory::Reservation;
 use engine::sql::types::Value;
 use engine::sql::{Output, SqlState};
 
@@ -13,6 +14,7 @@ use crate::failure::Failure;
 use crate::report::Report;
 use crate::rows;
 use crate::session::Session;
+use crate::stream::size_of_rows;
 
 knob! {
     /// A batch is sent when it has more values than this.
@@ -36,6 +38,7 @@ pub struct Batch {
     statement: Statement,
     /// The line number of the first row that waits, and then the values of all that wait.
     params: Vec<Value>,
+    memory: Reservation,
     /// Whether all rows must go into one statement.
     is_whole: bool,
     /// The rows that were written. A trigger can skip some.
@@ -62,6 +65,7 @@ impl Batch {
             next_line: 1,
             statement: Statement::parse(&sql)?,
             params: Vec::new(),
+            memory: session.port.reservation(),
             is_whole: rows::table(&answer).is_some_and(|(_, rows)| !rows.is_empty()),
             inserted: 0,
         })
@@ -90,6 +94,8 @@ impl Batch {
             row.push(Value::Null);
         }
         self.begin();
+        // The request to the node has a copy.
+        self.memory.add(2 * size_of_rows(std::slice::from_ref(&row)))?;
         self.params.append(&mut row);
         self.next_line += 1;
         Ok(())
@@ -113,6 +119,7 @@ impl Batch {
             self.inserted += *count as usize;
         }
         self.params.clear();
+        self.memory.clear();
         Ok(())
     }
 }

@@ -188,6 +188,7 @@ states! {
     /// The definition of a table or view contradicts itself.
     INVALID_TABLE_DEFINITION = b"42P16", "invalid_table_definition";
     /// The disk is full.
+    INSUFFICIENT_RESOURCES = b"53000";
     DISK_FULL = b"53100", "disk_full";
     /// The statement exceeds its memory limit.
     OUT_OF_MEMORY = b"53200", "out_of_memory";

@@ -22,6 +22,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::functions::Registry;
 use crate::functions::environment::Environment;
 use crate::functions::routine::Called;
+use crate::memory::{MemoryBudget, Reservation};
 use crate::settings::allowance::Deadline;
 use crate::settings::inputs::Inputs;
 use crate::settings::learned::Signature;
@@ -45,6 +46,9 @@ pub struct Context<'a> {
     profile: Option<&'a Profile>,
     pub(super) budget: Budget<'a>,
     memory: Cell<usize>,
+    pub(super) host_memory: MemoryBudget,
+    /// See [`Context::take_shared`].
+    shared: RefCell<Option<Reservation>>,
     /// Bytes of temporary files. Shared with the files, which subtract their length when they are dropped.
     temporary: OnceCell<Rc<Cell<u64>>>,
     /// The rows of common table expressions by id, each with the value of `made` when they were computed.
@@ -89,6 +93,8 @@ impl<'a> Context<'a> {
             profile: None,
             budget: Budget::new(),
             memory: Cell::new(0),
+            host_memory: MemoryBudget::default(),
+            shared: RefCell::default(),
             temporary: OnceCell::new(),
             ctes: RefCell::default(),
             made: Cell::new(0),
@@ -162,6 +168,7 @@ impl<'a> Context<'a> {
     #[must_use]
     pub fn with_spill(mut self, spill: &'a dyn Spill) -> Self {
         self.spill = Some(spill);
+        self.host_memory = spill.memory();
         self
     }
 
@@ -232,7 +239,10 @@ impl<'a> Context<'a> {
     /// What the statement can do without gets no more room than an operator that can spill.
     pub(super) fn take_shared(&self, bytes: usize, is_needed: bool) -> bool {
         let total = self.memory.get() + bytes;
-        let within = total <= self.settings.memory && (is_needed || total <= SPILL_AFTER.get());
+        let mut shared = self.shared.borrow_mut();
+        let shared = shared.get_or_insert_with(|| self.host_memory.reservation());
+        let within = total <= self.settings.memory
+            && if is_needed { shared.add(bytes).is_ok() } else { total <= SPILL_AFTER.get() && shared.try_add(bytes) };
         if within {
             self.memory.set(total);
         }
@@ -289,6 +299,7 @@ pub(super) struct Fork<'a> {
     variables: Option<&'a Variables>,
     cancelled: Option<&'a AtomicBool>,
     deadline: Option<Deadline>,
+    host_memory: MemoryBudget,
     trigger_depth: u16,
 }
 
@@ -297,6 +308,7 @@ impl Fork<'_> {
         let mut context = Context::new(txn, self.params).with_settings(self.settings).with_variables(self.variables);
         context.budget.cancelled = self.cancelled;
         context.budget.deadline = self.deadline;
+        context.host_memory = self.host_memory.clone();
         Context { trigger_depth: self.trigger_depth, is_worker: true, ..context }
     }
 }
@@ -314,14 +326,14 @@ impl<'a> Context<'a> {
     }
 
     pub(super) fn free_memory(&self) -> usize {
-        self.settings.memory.saturating_sub(self.memory.get())
+        self.settings.memory.saturating_sub(self.memory.get()).min(self.host_memory.spare())
     }
 
     /// For parts with so much memory each.
     pub(super) fn fork(&self, memory: usize) -> Fork<'a> {
         let settings = Settings { memory, steps: self.settings.steps.saturating_sub(self.steps()), ..self.settings };
         let Self { params, variables, trigger_depth, budget: Budget { cancelled, deadline, .. }, .. } = *self;
-        Fork { params, settings, variables, cancelled, deadline, trigger_depth }
+        Fork { params, settings, variables, cancelled, deadline, host_memory: self.host_memory.clone(), trigger_depth }
     }
 }
 
@@ -332,6 +344,7 @@ impl<'a> Environment<'a> {
             .with_variables(self.variables)
             .with_functions(self.functions);
         context.spill = self.spill;
+        context.host_memory = self.spill.map(Spill::memory).unwrap_or_default();
         context.budget.deadline = self.deadline();
         context
     }
@@ -341,6 +354,7 @@ impl<'a> Environment<'a> {
 pub(super) struct Memory<'a> {
     ctx: &'a Context<'a>,
     taken: usize,
+    reservation: Reservation,
     /// Beyond this many bytes of the statement, an operator spills.
     spill_limit: usize,
 }
@@ -348,7 +362,7 @@ pub(super) struct Memory<'a> {
 impl<'a> Memory<'a> {
     pub fn new(ctx: &'a Context<'a>) -> Self {
         let most = if ctx.spill.is_some() { SPILL_AFTER.get() } else { usize::MAX };
-        Self { ctx, taken: 0, spill_limit: ctx.settings.memory.min(most) }
+        Self { ctx, taken: 0, reservation: ctx.host_memory.reservation(), spill_limit: ctx.settings.memory.min(most) }
     }
 
     /// Reserves memory, always. Returns whether that is within the limit; if not, the caller must spill and `clear`, or
@@ -356,7 +370,7 @@ impl<'a> Memory<'a> {
     /// others hold.
     #[inline]
     pub fn take(&mut self, bytes: usize) -> bool {
-        self.take_within(bytes, self.spill_limit)
+        self.take_within(bytes, self.spill_limit) && self.reservation.try_add(bytes)
     }
 
     #[inline]
@@ -369,11 +383,12 @@ impl<'a> Memory<'a> {
 
     /// Reserves memory only if that is within the limit.
     pub fn try_take(&mut self, bytes: usize) -> bool {
-        self.ctx.memory.get() + bytes <= self.spill_limit && self.take(bytes)
+        self.ctx.memory.get() + bytes <= self.spill_limit && self.reservation.try_add(bytes) && self.take_within(bytes, self.spill_limit)
     }
 
     /// Reserves memory, or fails: for rows that cannot spill.
     pub fn must_take(&mut self, bytes: usize) -> Result<(), Failure> {
+        self.reservation.add(bytes)?;
         if self.take_within(bytes, self.ctx.settings.memory) { Ok(()) } else { Err(self.ctx.out_of_memory()) }
     }
 
@@ -387,6 +402,7 @@ impl<'a> Memory<'a> {
     pub fn clear(&mut self) {
         self.ctx.memory.set(self.ctx.memory.get() - self.taken);
         self.taken = 0;
+        self.reservation.clear();
     }
 }
 

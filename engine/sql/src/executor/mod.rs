@@ -232,10 +232,10 @@ pub fn collect(node: &Node, ctx: &Context<'_>) -> Result<Vec<Row>, Failure> {
         return if fits { Ok(rows) } else { Err(ctx.out_of_memory()) };
     }
     let mut operator = Gather::new(node, ctx, Position::default())?;
-    let (mut rows, mut size) = (Vec::new(), 0);
+    let (mut rows, mut memory) = (Vec::new(), ctx.host_memory.reservation());
     while let Some(batch) = operator.next(None, WANTED.get())? {
-        size += batch.size();
-        if size > ctx.memory_limit() {
+        memory.add(batch.size())?;
+        if memory.bytes() > ctx.memory_limit() {
             return Err(ctx.out_of_memory());
         }
         batch.into_rows(&mut rows);

@@ -178,7 +178,7 @@ impl Env<'_> {
             SubqueryKind::In { .. } | SubqueryKind::Quantified { .. } => {
                 let columns: Vec<usize> = (0..subquery.plan.width()).collect();
                 let mut set = Set { rows: KeyTable::new(columns.len()), partial: KeyTable::new(columns.len()) };
-                let mut size = 0;
+                let mut memory = self.ctx.host_memory.reservation();
                 while let Some(batch) = rows.next(Some(&outer), WANTED.get())? {
                     self.ctx.step(batch.len())?;
                     for row in batch.iter() {
@@ -186,8 +186,8 @@ impl Env<'_> {
                         let image = key.image();
                         let rows = if key.is_comparable() { &mut set.rows } else { &mut set.partial };
                         if rows.find(image, key).is_none() {
-                            size += KeyTable::size_of(key);
-                            if size > self.ctx.memory_limit() {
+                            memory.add(KeyTable::size_of(key))?;
+                            if memory.bytes() > self.ctx.memory_limit() {
                                 return Err(self.ctx.out_of_memory());
                             }
                             rows.insert(image, key);

@@ -7,6 +7,7 @@ use engine_base::disk;
 
 use super::Registry;
 use crate::cache::usage::Ledger;
+use crate::memory::MemoryBudget;
 use crate::settings::allowance::Deadline;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Dialect;
@@ -51,6 +52,12 @@ impl<'a> Environment<'a> {
 pub trait Spill {
     /// Creates an empty file. Dropping it frees its space.
     fn create(&self) -> Result<Box<dyn SpillFile>, disk::Error>;
+
+    /// The memory that the statement shares with all others of its host. Operators spill early when it runs low.
+    #[doc(hidden)]
+    fn memory(&self) -> MemoryBudget {
+        MemoryBudget::default()
+    }
 }
 
 /// A temporary file of one statement. Reads see all earlier writes, and nothing needs to survive the process. An error

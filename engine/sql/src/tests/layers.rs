@@ -6,6 +6,7 @@ use engine_testing::layers::{assert_layered, violations_in};
 const LAYERS: &[&str] = &[
     "names",
     "error",
+    "memory",
     "types",
     "schema",
     "syntax",
