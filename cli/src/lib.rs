@@ -21,7 +21,7 @@ mod serve;
 mod sql;
 mod store;
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
@@ -115,7 +115,7 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
     // The deepest statements need more stack than the main thread may have.
     let thread = std::thread::Builder::new().stack_size(server::STACK).spawn(run);
     let result = thread.map_err(anyhow::Error::from).map(std::thread::JoinHandle::join);
-    match result {
+    let code = match result {
         Ok(Ok(Ok(code))) => code,
         Ok(Ok(Err(error))) | Err(error) => {
             complain(&format!("error: {error:#}"));
@@ -123,11 +123,13 @@ pub fn main(plugins: Vec<Box<dyn Plugin>>) -> ExitCode {
         }
         // The panic has printed its message.
         Ok(Err(_)) => ExitCode::FAILURE,
-    }
+    };
+    server::hosting::LOG.flush();
+    code
 }
 
 /// Prints a line to standard error.
 fn complain(line: &str) {
     // If standard error is closed, nobody wants to know.
-    let _ = writeln!(io::stderr(), "{line}");
+    let _ = logging::output().write_all(format!("{line}\n").as_bytes());
 }

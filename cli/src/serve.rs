@@ -79,6 +79,7 @@ impl FromArgMatches for Arguments {
 pub fn run(Arguments(sources): &Arguments, verbose: u8, plugins: Vec<Box<dyn Plugin>>) -> anyhow::Result<ExitCode> {
     let settings = SharedSettings::load(sources)?;
     crate::logging::follow(verbose, &settings)?;
+    server::hosting::raise_open_file_limit();
     reload_on_hangup(settings.clone()).context("cannot wait for SIGHUP")?;
     let server = match Server::start_with_plugins(settings, Plugins::start(plugins)?) {
         // A supervisor must not start it again.
@@ -91,6 +92,8 @@ pub fn run(Arguments(sources): &Arguments, verbose: u8, plugins: Vec<Box<dyn Plu
     let address = server.address();
     // Before anyone knows that the server runs, and can ask it to end.
     let end = server.asked_to_end();
+    // The warnings of the start come first.
+    server::hosting::LOG.flush();
     // The server also works if nobody reads this.
     let _ = writeln!(io::stdout(), "ready: psql -h {} -p {}", address.ip(), address.port());
     if let Some(address) = server.peer_address() {

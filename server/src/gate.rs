@@ -3,25 +3,26 @@
 //! A connection counts from the moment that it is accepted, so clients that never log in cannot use up the server. One beyond
 //! `max_connections` may still say what it wants: a request to cancel must get through, and some drivers show an error only
 //! after their handshake. Such connections have a limit too, beyond which a client is refused at once.
+//! A low limit of open files lowers both.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::sql::{self, SqlState};
 use engine_postgres::{Connection, Encryption, Guard, Locality};
 
 use crate::failure::Error;
 use crate::renewal::SharedTls;
+use crate::limits::Shares;
 use crate::runtime::Origin;
 use crate::settings::SharedSettings;
 use crate::tls::Tls;
 
-/// The most connections beyond `max_connections` that may say what they want.
-const MAX_SURPLUS: usize = 64;
-
 pub struct Gate {
     settings: SharedSettings,
     tls: Option<SharedTls>,
+    pub shares: Shares,
     regular: Seats,
     surplus: Seats,
 }
@@ -31,7 +32,14 @@ pub struct Pass {
     pub tls: Option<Tls>,
     /// The time for the handshake and the login.
     pub login_time: Duration,
-    _seat: Option<Arc<()>>,
+    pub seat: Seat,
+}
+
+pub enum Seat {
+    Regular { _token: Arc<()> },
+    Surplus { _token: Arc<()> },
+    /// The connection is not counted, so it must end before the next one is accepted.
+    Missing,
 }
 
 /// Counts the clones of a token. All listeners run on one thread, so none takes a seat between the two steps of another.
@@ -52,7 +60,7 @@ impl Gate {
         if now.require_tls && tls.is_none() {
             return Err(Error::NeedsCertificates("--require-tls"));
         }
-        Ok(Self { settings, tls, regular: Seats::default(), surplus: Seats::default() })
+        Ok(Self { settings, tls, shares: Shares::new(None, None), regular: Seats::default(), surplus: Seats::default() })
     }
 
     pub fn tls(&self) -> Option<SharedTls> {
@@ -71,14 +79,35 @@ impl Gate {
             Some(_) => Encryption::Offered,
         };
         guard.max_message_size = settings.max_message_size;
-        let limit = settings.max_connections;
-        let mut seat = self.regular.take(limit);
-        if seat.is_none() {
-            guard.reached_limit = Some(limit);
-            seat = self.surplus.take(MAX_SURPLUS);
+        let limit = settings.max_connections.min(self.shares.clients);
+        let pass = |seat| Pass { tls, login_time: settings.authentication_timeout, seat };
+        if let Some(token) = self.regular.take(limit) {
+            return (Connection::guarded(guard), pass(Seat::Regular { _token: token }));
         }
-        let connection = if seat.is_some() { Connection::guarded(guard) } else { Connection::refusing(limit) };
-        (connection, Pass { tls, login_time: settings.authentication_timeout, _seat: seat })
+        let (reason, remedy) = if limit == settings.max_connections {
+            ("max_connections is", "the setting")
+        } else {
+            ("the server's limit of open files has room for", "that limit (ulimit -n, LimitNOFILE)")
+        };
+        let error = sql::Error::new(SqlState::TOO_MANY_CONNECTIONS, format!("too many connections: {reason} {limit}"))
+            .with_hint(format!("close other connections, or raise {remedy}"));
+        let Some(token) = self.surplus.take(self.shares.surplus) else {
+            return (Connection::refusing_with(error), pass(Seat::Missing));
+        };
+        guard.refusal = Some(error);
+        (Connection::guarded(guard), pass(Seat::Surplus { _token: token }))
+    }
+
+    /// Keeps the connections within the open files of the process.
+    pub fn within(self, shares: Shares) -> Self {
+        if shares.clients < self.settings.get().max_connections {
+            tracing::warn!(
+                "the limit of open files has room for only {} clients: raise it (ulimit -n, LimitNOFILE), or lower \
+                 max_connections",
+                shares.clients
+            );
+        }
+        Self { shares, ..self }
     }
 }
 
@@ -92,7 +121,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use bytes::BytesMut;
-    use engine::sql::SqlState;
     use engine_postgres::message::Greeting;
     use engine_postgres::{Admission, Effect, Embedded};
 
@@ -136,7 +164,7 @@ mod tests {
     #[test]
     fn connections_beyond_the_surplus_are_refused_unread() {
         let gate = Gate::new(SharedSettings::new(Settings { max_connections: 1, ..Settings::default() })).unwrap();
-        let mut open: Vec<_> = (0..MAX_SURPLUS + 2).map(|_| gate.enter(Origin::Unix, [0; 18])).collect();
+        let mut open: Vec<_> = (0..gate.shares.surplus + 2).map(|_| gate.enter(Origin::Unix, [0; 18])).collect();
         assert!(matches!(open.pop().unwrap().0.next_effect(), Effect::Write(_)));
         let (mut last, _pass) = open.pop().unwrap();
         assert!(matches!(last.next_effect(), Effect::Read));

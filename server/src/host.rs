@@ -13,7 +13,8 @@ use engine::node::protocol::ClientId;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles};
 use engine::plugin::Plugins;
 use engine::raft::{self, Role};
-use engine::storage::AnyStorage;
+use engine::sql::executor::Spill;
+use engine::storage::{AnyStorage, Engine};
 use engine_postgres::{Call, Response, gateway_options};
 use tokio::sync::mpsc::{UnboundedReceiver, WeakUnboundedSender};
 
@@ -22,6 +23,7 @@ use crate::directory::Description;
 use crate::failure::Error;
 use crate::hub::{Hub, Message, Waiter};
 use crate::job::Job;
+use crate::limits::client_memory;
 use crate::observe::{Figures, Turns, node_facts};
 use crate::observer::Observer;
 use crate::runtime::Runtime;
@@ -91,7 +93,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         plugins: &Plugins,
         mut observer: O,
     ) -> Result<Self, Error> {
-        let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?;
+        let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?.sharing(hub.memory.clone());
         let disk = DeferringDisk::with_reserve(disk.clone()).map_err(node::Error::from)?;
         let mut node = start(description, &hub.settings.get(), plugins, &disk, hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
@@ -127,6 +129,10 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     pub fn offer_settings(&mut self, settings: &SharedSettings) {
         settings.note_engine(self.node.machine().store().storage().engine().expect("the store of a server has files"));
         self.node.offer_settings(Arc::new(settings.clone()));
+    }
+
+    pub fn engine(&self) -> Option<Engine> {
+        self.node.machine().store().storage().engine()
     }
 
     pub fn is_alone(&self) -> bool {
@@ -174,6 +180,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         self.tell_time();
         self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
         self.node.checkpoint_every(self.settings.get().checkpoint_interval.map(ticks));
+        self.files.memory().set_limit(client_memory(&self.settings.get(), self.runtime.memory()));
         self.node.cache_results(self.settings.get().result_cache_size.unwrap_or(0));
         self.node.build_advised_indexes(self.settings.get().max_automatic_indexes, ticks(ADVISOR_PAUSE));
         self.node.step(Input::Tick)?;
@@ -209,6 +216,10 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
             // Nobody may be waiting any more.
             Message::Figures(reply) => drop(reply.send(Figures::of(&self.node, self.status(), &self.turns))),
             Message::Backup(request) => request.answer(&mut self.node),
+            Message::Died(task) => {
+                tracing::error!("the node stops, because {task} has died");
+                return Err(Error::Panicked);
+            }
             Message::Stop => self.is_stopping = true,
         }
         Ok(())

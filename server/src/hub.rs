@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use engine::node::Done;
 use engine::node::protocol::{ClientId, Request};
 use engine::raft::NodeId;
+use engine::sql::memory::MemoryBudget;
 use engine::sql::{Output, SessionId};
 use engine_postgres::{Admission, Call, Canceller, Connection, Response, message::CancelKey};
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender, WeakUnboundedSender};
@@ -17,6 +18,7 @@ use tokio::sync::oneshot;
 
 use crate::cluster::{self, Answer, Order};
 use crate::failure::Error;
+use crate::limits::client_memory;
 use crate::observe::{Figures, Observation};
 use crate::runtime::Runtime;
 use crate::settings::SharedSettings;
@@ -43,8 +45,9 @@ pub enum Message {
     Cancel(ClientId),
     Peer(cluster::Event),
     Order(Order, oneshot::Sender<Answer>),
-    /// Another thread waits for the answer.
-    Figures(std::sync::mpsc::Sender<Figures>),
+    Figures(oneshot::Sender<Figures>),
+    /// The [task](crate::vital) with this name has died.
+    Died(&'static str),
     Stop,
     Backup(Box<cluster::BackupRequest>),
 }
@@ -55,6 +58,7 @@ pub struct Hub {
     pub runtime: Arc<dyn Runtime>,
     pub settings: SharedSettings,
     pub observation: Observation,
+    pub memory: MemoryBudget,
     inbox: UnboundedSender<Message>,
     node: NodeId,
     /// Tells the clients of this process from those of earlier ones, whose outcomes the store still has.
@@ -76,9 +80,10 @@ impl Hub {
         let (inbox, messages) = mpsc::unbounded_channel();
         let incarnation = NonZero::new(runtime.random()? as u32).unwrap_or(NonZero::<u32>::MAX);
         let numbers = Arc::new(AtomicU64::new(1));
-        let observation = Observation::new(settings.clone(), Arc::clone(&runtime))?;
+        let memory = MemoryBudget::new(client_memory(&settings.get(), runtime.memory()));
+        let observation = Observation::new(settings.clone(), Arc::clone(&runtime), memory.clone())?;
         Ok((
-            Self { runtime, settings, observation, inbox, node, incarnation, numbers, sessions: Arc::default() },
+            Self { runtime, settings, observation, memory, inbox, node, incarnation, numbers, sessions: Arc::default() },
             messages,
         ))
     }

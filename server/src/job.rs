@@ -1,15 +1,17 @@
 //! A statement that runs apart from the node, so that other clients need not wait for it.
 
+use std::io;
 use std::ops::ControlFlow;
 
 use engine::disk::{DeferringDisk, Disk};
 use engine::mvcc::StoreWorkers;
 use engine::node::{self, Replica, TemporaryFiles};
-use engine::sql::Output;
+use engine::sql::{self, Output, SqlState};
 use engine::storage::AnyStorage;
 use tokio::sync::mpsc::{Sender, WeakUnboundedSender};
 
 use crate::hub::Message;
+use crate::vital::Vital;
 
 /// A statement with all that it needs. It gives its result to the node by itself.
 pub struct Job<D: Disk> {
@@ -25,6 +27,14 @@ impl<D: Disk> Job<D> {
     /// Runs the statement to its end, and returns all its rows with the reply. It never waits for a task.
     pub fn run(self) {
         Self { parts: None, ..self }.stream(None);
+    }
+
+    /// Fails the statement, because the system gives no thread for it.
+    pub fn refuse(self, reason: &io::Error) {
+        let message = format!("cannot start a thread for the statement: {reason}");
+        let error = sql::Error::new(SqlState::INSUFFICIENT_RESOURCES, message)
+            .with_hint("try again later, or raise the server's limit of threads (ulimit -u, TasksMax)");
+        hand_back(self.statement.refuse(error), &self.inbox);
     }
 
     /// Runs the statement, and passes its rows on as they come. It blocks its thread while the client does not take them.
@@ -43,6 +53,7 @@ impl<D: Disk> Job<D> {
         send: impl Fn(&Sender<Output>, Output) -> ControlFlow<()>,
     ) {
         let Self { statement, replica, files, parts, inbox } = self;
+        let vital = Vital::new("the thread of a statement", inbox.clone());
         let done = match parts {
             Some(parts) => {
                 statement.run_on(workers, &replica, Some(&files), pause, Some(&mut |part| send(&parts, part)))
@@ -50,9 +61,14 @@ impl<D: Disk> Job<D> {
             None => statement.run_on(workers, &replica, Some(&files), pause, None),
         };
         pause();
-        if let Some(inbox) = inbox.upgrade() {
-            // A node that has stopped needs no results.
-            let _ = inbox.send(Message::Done(Box::new(done)));
-        }
+        hand_back(done, &inbox);
+        vital.finish();
+    }
+}
+
+fn hand_back(done: node::Done, inbox: &WeakUnboundedSender<Message>) {
+    if let Some(inbox) = inbox.upgrade() {
+        // A node that has stopped needs no results.
+        let _ = inbox.send(Message::Done(Box::new(done)));
     }
 }

@@ -10,6 +10,7 @@
 //! - [`directory`] has the files of a node, and [`Local`] runs statements on them without a server.
 //! - `gate` sets the terms for each new client. `tls` encrypts connections, with the files of [`certificates`], which
 //!   `renewal` reads again.
+//! - `limits` divides the open files and the memory, and `vital` notices a task that dies.
 
 pub mod certificates;
 mod checksum;
@@ -22,6 +23,7 @@ mod host;
 mod hub;
 mod job;
 pub mod keys;
+mod limits;
 mod link;
 mod local;
 mod observe;
@@ -37,6 +39,7 @@ pub mod settings;
 mod space;
 mod tls;
 mod unix;
+mod vital;
 mod worker;
 #[doc(hidden)]
 pub mod x509;
@@ -49,13 +52,16 @@ pub use local::{Diagnostic, Event, Local};
 pub use server::{Options, Server};
 pub use settings::{Settings, SharedSettings};
 
-/// What the simulator needs to run a server on its own tasks, network and disks. It can change in any version.
+/// What the simulator and the program `orrery` need to host a server. It can change in any version.
 #[doc(hidden)]
 pub mod hosting {
     pub use crate::cluster::{Remote, found_on};
     pub use crate::host::{Ending, HostNode};
     pub use crate::job::Job;
+    pub use crate::limits::machine::raise_open_file_limit;
+    pub use crate::observe::{LOG, LogQueue, MetricsPort};
     pub use crate::observer::Observer;
     pub use crate::process::{Listeners, Process};
+    pub use crate::runtime::real::keep_alive;
     pub use crate::runtime::{Listener, Origin, Runtime, Socket, Task};
 }

@@ -55,16 +55,16 @@ impl FirstPassword {
     ) -> oneshot::Receiver<Error> {
         let (refuse, refusal) = oneshot::channel();
         let own = hub.clone();
-        hub.runtime.spawn(Box::pin(async move {
+        hub.spawn_vital("the task that opens the ports", async move {
             if !is_alone {
-                own.runtime.spawn(Box::pin(self.settle_in_cluster(own.clone())));
+                own.spawn_vital("the task that sets the first password", self.settle_in_cluster(own.clone()));
             } else if let Err(error) = self.settle(&own).await {
                 // The node may have stopped for another reason.
                 let _ = refuse.send(error);
                 return own.send(Message::Stop);
             }
             open.await;
-        }));
+        });
         refusal
     }
 
@@ -142,7 +142,7 @@ mod tests {
             .await?;
             let (ready, is_ready) = oneshot::channel();
             let end = async { drop(is_ready.await) };
-            Box::pin(process.run(Listeners::default(), real::start_job, ready, end)).await.map(drop)
+            Box::pin(process.run(Listeners::default(), crate::job::Job::run, ready, end)).await.map(drop)
         };
         real::executor()?.block_on(run)
     }

@@ -17,15 +17,17 @@ use tokio::sync::{Semaphore, oneshot};
 use crate::cluster::{self, Addresses, Cluster, Network, Order, Reception};
 use crate::directory::Place;
 use crate::failure::Error;
-use crate::gate::Gate;
+use crate::gate::{Gate, Seat};
 use crate::host::{Ending, Host, TICK};
 use crate::hub::{Hub, Message};
 use crate::job::Job;
+use crate::limits::Shares;
 use crate::link::Link;
+use crate::observe::MetricsPort;
 use crate::observer::Observer;
 use crate::orphans;
 use crate::passwords::FirstPassword;
-use crate::runtime::{self, Listener, Origin, Runtime, Socket};
+use crate::runtime::{self, Listener, Runtime};
 use crate::settings::SharedSettings;
 
 /// How long the server waits for its clients to take their last message.
@@ -105,11 +107,12 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
         let reception = Reception::new(network, cluster.as_ref(), hub.clone());
         let mut host = Host::open(&disk, &description, cluster, &hub, messages, plugins, observer)?;
         host.offer_settings(&hub.settings);
+        let gate = gate.within(Shares::new(disk.open_file_limit(), host.engine()));
         Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
     }
 
-    pub(crate) fn hub(&self) -> Hub {
-        self.hub.clone()
+    pub fn metrics_port(&self) -> MetricsPort {
+        MetricsPort { hub: self.hub.clone(), seats: self.gate.shares.metrics }
     }
 
     /// Serves until `end` is done, or until the node has stopped. `start_job` must run a job without holding up the tasks for
@@ -128,8 +131,8 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
         let (runtime, clients) = (Arc::clone(&hub.runtime), Clients::new(hub.clone(), gate));
         let doors = open_doors(host.is_alone(), listeners, clients.clone(), reception, ready);
         let mut refusal = password.settle_before(doors, host.is_alone(), &hub);
-        runtime.spawn(Box::pin(orphans::drop_after_departures(hub.clone(), departures)));
-        runtime.spawn(Box::pin(stop_after(end, clients.clone())));
+        hub.spawn_vital("the cleanup after other nodes", orphans::drop_after_departures(hub.clone(), departures));
+        hub.spawn_vital("the task that ends the server", stop_after(end, clients.clone()));
         let ending = Box::pin(host.run(start_job)).await;
         clients.dismiss().await;
         if hub.settings.get().peer_listen.is_some() {
@@ -152,17 +155,17 @@ async fn open_doors(
         orphans::drop_all(hub).await;
     } else {
         // That needs a quorum, which may need this node.
-        hub.runtime.spawn(Box::pin(orphans::drop_of_node(hub.clone(), hub.node())));
+        hub.spawn_vital("the cleanup after a restart", orphans::drop_of_node(hub.clone(), hub.node()));
     }
     for listener in listeners.peers {
-        hub.runtime.spawn(Box::pin(reception.clone().listen(listener)));
+        hub.spawn_vital("a port for peers", reception.clone().listen(listener, clients.gate.shares.operators));
     }
     // A founder may yet learn that its address belongs to another cluster.
     if is_alone && !hub.order(Order::AwaitVote).await.is_done() {
         return;
     }
     for listener in listeners.clients {
-        hub.runtime.spawn(Box::pin(clients.clone().listen(listener)));
+        hub.spawn_vital("a port for clients", clients.clone().listen(listener));
     }
     if hub.order(Order::AwaitVote).await.is_done() {
         // Nobody may be waiting any more.
@@ -214,19 +217,32 @@ impl Clients {
                 _ = self.ending.acquire() => return,
                 accepted = runtime::accept(&mut *listener, &*self.hub.runtime) => accepted,
             };
-            self.hub.runtime.spawn(Box::pin(self.clone().serve(socket, origin)));
+            let (connection, pass) = match nonce(&*self.hub.runtime) {
+                Ok(nonce) => self.gate.enter(origin, nonce),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot serve a client");
+                    continue;
+                }
+            };
+            if !matches!(pass.seat, Seat::Regular { .. }) {
+                self.hub.observation.count_refusal();
+            }
+            let has_seat = !matches!(pass.seat, Seat::Missing);
+            let link = Link::new(connection, socket, origin, self.hub.clone()).with_pass(pass);
+            let work = Box::pin(self.clone().serve(link));
+            if has_seat {
+                self.hub.runtime.spawn(work);
+            } else {
+                // A new socket takes the short refusal without waiting for its client.
+                work.await;
+            }
         }
     }
 
     /// Serves one connection, until the client leaves or the server ends.
-    async fn serve(self, socket: Socket, origin: Origin) {
+    async fn serve(self, mut link: Link) {
         // There are none left only while the server ends.
         let Ok(_open) = self.open.try_acquire() else { return };
-        let (connection, pass) = match nonce(&*self.hub.runtime) {
-            Ok(nonce) => self.gate.enter(origin, nonce),
-            Err(error) => return tracing::warn!(%error, "cannot serve a client"),
-        };
-        let mut link = Link::new(connection, socket, origin, self.hub.clone()).with_pass(pass);
         tokio::select! {
             biased;
             _ = self.ending.acquire() => link.shut_down().await,

@@ -21,6 +21,7 @@ use crate::hub::STACK;
 use crate::observe::Endpoint;
 use crate::process::{Listeners, Process};
 use crate::runtime::real;
+use crate::runtime::threads::JobThreads;
 use crate::settings::{Settings, SharedSettings};
 use crate::unix;
 
@@ -164,8 +165,9 @@ fn serve(
     let fixed = settings.get();
     check_exposure(&fixed)?;
     directory::check_engine(&fixed, plugins)?;
-    // Before the executor, so that the directory stays locked until the last job has ended.
+    // In this order, so that the directory stays locked until the last job has ended.
     let mut lock = None;
+    let jobs = JobThreads::new();
     let executor = real::executor()?;
     executor.block_on(async {
         // The ports first: opening a large database takes a while.
@@ -181,13 +183,12 @@ fn serve(
             listeners.peers.push(Box::new(listener));
             peer_address = Some(address);
         }
-        let mut endpoint = fixed.metrics_listen.map(Endpoint::bind).transpose()?;
-        let metrics_address = endpoint.as_ref().map(Endpoint::address);
+        let metrics = if let Some(address) = fixed.metrics_listen { Some(bind(address).await?) } else { None };
+        let metrics_address = metrics.as_ref().map(|(_, address)| *address);
         let disk = lock.insert(directory::acquire(&fixed)?).0.clone();
         let process = Process::open(real::runtime(), disk, settings.clone(), address, peer_address, plugins).await?;
-        if let Some(endpoint) = &mut endpoint {
-            endpoint.serve(process.hub())?;
-        }
+        let start_endpoint = |(listener, address)| Endpoint::start(listener, address, process.metrics_port());
+        let _endpoint = metrics.map(start_endpoint).transpose()?;
         let _control = ControlSocket::bind(&fixed.data, &mut listeners);
         let (ready, id) = oneshot::channel();
         tokio::spawn(async move {
@@ -195,7 +196,7 @@ fn serve(
             id.await.map(|id| has_started.send(Started { id, address, peer_address, metrics_address }))
         });
         // As a task: each time that another task wakes the future of `block_on`, tokio first polls all sockets.
-        let running = tokio::spawn(process.run(listeners, real::start_job, ready, async { drop(ended.await) }));
+        let running = tokio::spawn(process.run(listeners, jobs.starter(), ready, async { drop(ended.await) }));
         running.await.unwrap_or(Err(Error::Panicked))
     })
 }

@@ -17,6 +17,7 @@ use crate::host::Host;
 use crate::hub::{Hub, Message, STACK};
 use crate::keys;
 use crate::runtime::real;
+use crate::runtime::threads::JobThreads;
 use crate::settings::{Settings, SharedSettings};
 
 /// Tells when and why a database has stopped. It stops when its last hub is gone.
@@ -33,7 +34,8 @@ pub fn start_node(settings: Settings, plugins: Plugins) -> Result<(Hub, Stopped)
         let (hub, messages) = Hub::new(description.id.get(), real::runtime(), SharedSettings::new(settings))?;
         let host = Host::open(&place.disk, &description, None, &hub, messages, &plugins, ())?;
         opened(hub);
-        real::executor()?.block_on(host.run(real::start_job)).map(drop)
+        let jobs = JobThreads::new();
+        real::executor()?.block_on(host.run(jobs.starter())).map(drop)
     })
 }
 

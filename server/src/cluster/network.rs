@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::disk::Disk;
-use tokio::sync::Semaphore;
 
 use super::frame::{self, Greeting, Hello};
 use super::orders::{Answer, Order};
@@ -14,14 +13,12 @@ use super::{Cluster, Event};
 use crate::failure::Error;
 use crate::hub::{Hub, Message};
 use crate::renewal::SharedTls;
-use crate::runtime::{self, Listener, Origin, Runtime, Socket};
+use crate::limits::port::{self, Newcomer};
+use crate::runtime::{Listener, Origin, Runtime, Socket};
 use crate::settings::Settings;
 
 /// The time for a connection and its greetings.
 const HANDSHAKE: Duration = Duration::from_secs(2);
-
-/// The most connections whose greeting has not come yet. Further ones are closed at once.
-const MAX_HANDSHAKES: usize = 256;
 
 /// The time that an operator waits for an answer. A node gives up earlier.
 const ANSWER: Duration = Duration::from_secs(40);
@@ -111,38 +108,41 @@ pub struct Reception {
     /// `None` if the node takes only operators.
     hello: Option<Hello>,
     hub: Hub,
-    handshakes: Arc<Semaphore>,
 }
 
 impl Reception {
     pub fn new<D: Disk>(network: Network, cluster: Option<&Cluster<D>>, hub: Hub) -> Self {
-        Self { network, hello: cluster.map(Cluster::hello), hub, handshakes: Arc::new(Semaphore::new(MAX_HANDSHAKES)) }
+        Self { network, hello: cluster.map(Cluster::hello), hub }
     }
 
-    pub async fn listen(self, mut listener: Box<dyn Listener>) {
-        loop {
-            let (socket, origin) = runtime::accept(&mut *listener, &*self.network.runtime).await;
+    pub async fn listen(self, listener: Box<dyn Listener>, seats: usize) {
+        let serve = |socket, origin, newcomer| {
             let reception = self.clone();
-            self.network.runtime.spawn(Box::pin(async move {
-                match reception.receive(socket, origin).await {
+            async move {
+                match reception.receive(socket, origin, newcomer).await {
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                         tracing::warn!(?origin, %error, "refused a connection to the peer port");
                     }
                     Err(error) => tracing::debug!(?origin, %error, "lost a connection to the peer port"),
                     Ok(()) => {}
                 }
-            }));
-        }
+            }
+        };
+        port::listen(listener, seats, self.hub.clone(), serve).await;
     }
 
-    /// Every connection that a peer port or the control socket has accepted begins here.
-    async fn receive(&self, mut socket: Socket, origin: Origin) -> io::Result<()> {
-        let permit = self.handshakes.try_acquire().map_err(|_| io::Error::other("too many connections are new"))?;
+    async fn shake_hands(&self, mut socket: Socket, origin: Origin) -> io::Result<(Greeting, Socket)> {
         if let Some(tls) = self.network.tls.as_ref().filter(|_| origin != Origin::Unix) {
             socket = Box::new(self.network.in_time(HANDSHAKE, tls.get().accept_peer(socket)).await?);
         }
         let greeting = self.network.in_time(HANDSHAKE, frame::read_greeting(&mut socket)).await?;
-        drop(permit);
+        Ok((greeting, socket))
+    }
+
+    /// Every connection that a peer port or the control socket has accepted begins here.
+    async fn receive(&self, socket: Socket, origin: Origin, newcomer: Newcomer) -> io::Result<()> {
+        let handshake = newcomer.introduce(self.shake_hands(socket, origin)).await;
+        let (greeting, mut socket) = handshake.ok_or_else(|| io::Error::other("too many connections are new"))??;
         match (greeting, &self.hello) {
             (Greeting::Operator(order), _) => {
                 let answer = self.hub.order(order).await;

@@ -77,10 +77,10 @@ impl Peers {
     fn dial(&mut self, address: String, own: Hello) {
         if self.dialling.insert(address.clone()) {
             let (network, hub) = (self.network.clone(), self.hub.clone());
-            self.network.runtime.spawn(Box::pin(async move {
+            self.hub.spawn_vital("a task that dials a peer", async move {
                 let result = network.meet(&address, own).await;
                 hub.send(Message::Peer(Event::Dialled { address, result }));
-            }));
+            });
         }
     }
 

@@ -5,7 +5,7 @@
 //! renaming it.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
@@ -13,8 +13,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use engine::sql::{self, SqlState, redact_passwords};
 use engine_postgres::monitor::{Asked, Attempt, Category, Event, Origin};
+use rustix::fs::OFlags;
 use serde::Serialize;
 
+use super::queue::write_line;
 use super::{redacted, safe_message};
 use crate::failure::Error;
 use crate::runtime::Runtime;
@@ -82,7 +84,9 @@ impl AuditLog {
     }
 
     fn file(&self) -> io::Result<File> {
-        OpenOptions::new().append(true).create(true).mode(0o600).open(&self.path)
+        // A pipe that nobody reads must fail, and not stop the node's thread.
+        let flags = OFlags::NONBLOCK.bits() as i32;
+        OpenOptions::new().append(true).create(true).custom_flags(flags).mode(0o600).open(&self.path)
     }
 
     pub fn attempt(&self, origin: &Origin, attempt: Attempt<'_>, level: AuditStatements) -> Result<(), sql::Error> {
@@ -125,15 +129,7 @@ impl AuditLog {
         let record = Record { time, event, user: &origin.user, pid: origin.pid, address: origin.address, details };
         let mut health = self.health.lock().unwrap_or_else(PoisonError::into_inner);
         let line = format!("{}{}\n", if health.is_torn { "\n" } else { "" }, serde_json::to_string(&record)?);
-        let written = self.file().and_then(|mut file| {
-            let mut rest = line.as_bytes();
-            while !rest.is_empty() {
-                let count = Some(file.write(rest)?).filter(|&count| count > 0).ok_or(io::ErrorKind::WriteZero)?;
-                health.is_torn = rest[count - 1] != b'\n';
-                rest = &rest[count..];
-            }
-            Ok(())
-        });
+        let written = self.file().and_then(|mut file| write_line(&mut file, line.as_bytes(), &mut health.is_torn));
         let path = self.path.display();
         match (&written, std::mem::replace(&mut health.is_failing, written.is_err())) {
             (Err(error), false) => {

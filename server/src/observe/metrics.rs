@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use engine::sql::SqlState;
+use engine::sql::memory::MemoryBudget;
 use engine::sql::monitor::{Activity, State};
 use engine_postgres::monitor::{Category, Event};
 use prometheus_client::encoding::text::encode;
@@ -52,10 +53,12 @@ pub(super) struct Counters {
     rollbacks: Counter,
     pub logins: Counter,
     refusals: Counter,
+    pub surplus: Counter,
+    memory: MemoryBudget,
 }
 
 impl Counters {
-    pub fn new() -> Self {
+    pub fn new(memory: MemoryBudget) -> Self {
         let durations = Family::new_with_constructor((|| Histogram::new(BUCKETS)) as fn() -> Histogram);
         Self {
             by_category: CATEGORIES
@@ -70,6 +73,8 @@ impl Counters {
             rollbacks: Counter::default(),
             logins: Counter::default(),
             refusals: Counter::default(),
+            surplus: Counter::default(),
+            memory,
         }
     }
 
@@ -107,9 +112,15 @@ impl Counters {
             ("rollbacks", "Open transactions that were rolled back", &self.rollbacks),
             ("logins", "Sessions that began", &self.logins),
             ("refused_connections", "Connections that ended with an error before their login", &self.refusals),
+            ("connections_refused", "Connections for which a port had no room", &self.surplus),
         ] {
             registry.register(name, help, counter.clone());
         }
+        let dropped = ConstCounter::new(super::LOG.dropped());
+        registry.register("log_lines_dropped", "Lines that the output of the log has not taken", dropped);
+        gauge(registry, "client_memory_bytes", "The memory that sessions have reserved", self.memory.used() as u64);
+        let limit = self.memory.limit().min(isize::MAX as usize) as u64;
+        gauge(registry, "client_memory_limit_bytes", "The memory that sessions can reserve", limit);
     }
 }
 

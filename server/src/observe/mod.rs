@@ -9,6 +9,7 @@ mod endpoint;
 mod facts;
 mod log;
 mod metrics;
+mod queue;
 mod signals;
 mod turns;
 
@@ -16,13 +17,16 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::sql::memory::MemoryBudget;
 use engine::sql::{self, redact_passwords};
 use engine_postgres::monitor::{Asked, Attempt, Event, Monitor, Observer, Origin};
 
 use self::audit::AuditLog;
 pub(crate) use self::endpoint::Endpoint;
+pub use self::endpoint::MetricsPort;
 pub(crate) use self::facts::{Figures, node_facts};
 use self::metrics::Counters;
+pub use self::queue::{LOG, LogQueue};
 pub(crate) use self::signals::monitored;
 pub(crate) use self::turns::Turns;
 use crate::expiry::Validity;
@@ -39,10 +43,10 @@ pub(crate) struct Observation {
 
 impl Observation {
     /// Fails if the audit log cannot be opened.
-    pub fn new(settings: SharedSettings, runtime: Arc<dyn Runtime>) -> Result<Self, Error> {
+    pub fn new(settings: SharedSettings, runtime: Arc<dyn Runtime>, memory: MemoryBudget) -> Result<Self, Error> {
         let audit =
             settings.get().audit_log.clone().map(|path| AuditLog::open(path, Arc::clone(&runtime))).transpose()?;
-        let recorder = Arc::new(Recorder { settings, runtime, audit, counters: Counters::new() });
+        let recorder = Arc::new(Recorder { settings, runtime, audit, counters: Counters::new(memory) });
         Ok(Self { monitor: Monitor::new(Arc::clone(&recorder) as _), recorder })
     }
 
@@ -54,6 +58,11 @@ impl Observation {
     pub fn allow_password_reset(&self) -> std::io::Result<()> {
         tracing::warn!("an operator resets the password of the superuser");
         self.recorder.audit.as_ref().map_or(Ok(()), AuditLog::password_reset)
+    }
+
+    /// A connection has found no room on its port.
+    pub fn count_refusal(&self) {
+        self.recorder.counters.surplus.inc();
     }
 }
 

@@ -5,6 +5,7 @@
 //! neither the clocks nor the tasks of tokio. Channels of `tokio::sync` work on both, except for `watch`.
 
 pub(crate) mod real;
+pub(crate) mod threads;
 
 use std::io;
 use std::net::SocketAddr;
@@ -56,6 +57,11 @@ pub trait Runtime: Send + Sync {
         })
     }
 
+    /// How many bytes of memory the process may use, if that is known.
+    fn memory(&self) -> Option<usize> {
+        None
+    }
+
     /// Opens a connection to `HOST:PORT`.
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>>;
 }
@@ -97,11 +103,14 @@ pub trait Listener: Send {
 
 /// The next connection. Waits out errors, such as too many open files.
 pub(crate) async fn accept(listener: &mut dyn Listener, runtime: &dyn Runtime) -> (Socket, Origin) {
+    let mut has_warned = false;
     loop {
         match listener.accept().await {
             Ok(accepted) => return accepted,
+            Err(_) if has_warned => {}
             Err(error) => tracing::warn!(%error, "cannot accept a connection"),
         }
+        has_warned = true;
         runtime.sleep(Duration::from_millis(100)).await;
     }
 }

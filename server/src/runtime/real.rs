@@ -1,20 +1,23 @@
 //! The runtime of a real server: tokio on one thread, and a thread for each job.
 
 use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant, SystemTime};
 
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 
+use super::threads::apart;
 use super::{Listener, Origin, Runtime, Socket, Task};
-use crate::directory::Files;
 use crate::failure::Error;
-use crate::hub::STACK;
-use crate::job::Job;
+use crate::limits::machine;
 
-/// A connection has one job at most, which keeps its thread while its client does not fetch. So there must be a thread for
-/// each connection, or idle cursors would hold up other jobs.
-const JOBS: usize = 1 << 20;
+/// A connection ends two minutes after the other machine has vanished.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_mins(1)).with_interval(Duration::from_secs(10)).with_retries(6);
+
+static MEMORY: LazyLock<Option<usize>> = LazyLock::new(machine::memory);
 
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -27,12 +30,7 @@ pub fn runtime() -> Arc<dyn Runtime> {
 
 /// An executor for the calling thread.
 pub fn executor() -> Result<tokio::runtime::Runtime, Error> {
-    let mut builder = tokio::runtime::Builder::new_current_thread();
-    builder.enable_all().thread_stack_size(STACK).max_blocking_threads(JOBS).build().map_err(Error::Thread)
-}
-
-pub fn start_job(job: Job<Files>) {
-    tokio::task::spawn_blocking(move || job.stream(Some(&engine::workers::Threads)));
+    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Thread)
 }
 
 pub fn now() -> Duration {
@@ -78,19 +76,30 @@ impl Runtime for Tokio {
     }
 
     fn run_apart(&self, work: Box<dyn FnOnce() + Send>) -> Task<'static> {
-        Box::pin(async {
-            match tokio::task::spawn_blocking(work).await.map_err(tokio::task::JoinError::try_into_panic) {
-                Ok(()) => {}
-                Err(Ok(panic)) => std::panic::resume_unwind(panic),
-                // The executor ends, and drops this task.
-                Err(Err(_)) => std::future::pending().await,
-            }
-        })
+        Box::pin(apart(work))
+    }
+
+    fn memory(&self) -> Option<usize> {
+        *MEMORY
     }
 
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>> {
         let address = address.to_owned();
-        Box::pin(async { TcpStream::connect(address).await.map(socket) })
+        Box::pin(async { TcpStream::connect(&resolve(address).await?[..]).await.map(socket) })
+    }
+}
+
+async fn resolve(address: String) -> io::Result<Vec<SocketAddr>> {
+    match address.parse() {
+        Ok(address) => Ok(vec![address]),
+        Err(_) => apart(move || address.to_socket_addrs().map(Iterator::collect)).await,
+    }
+}
+
+/// Lets the system probe a silent connection.
+pub fn keep_alive(stream: &TcpStream) {
+    if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&KEEPALIVE) {
+        tracing::debug!(%error, "a connection has no keepalive");
     }
 }
 
@@ -98,6 +107,7 @@ fn socket(stream: TcpStream) -> Socket {
     // Messages are sent whole, so waiting for more would only delay them. A connection that refuses this is broken, which its
     // first read will tell.
     let _ = stream.set_nodelay(true);
+    keep_alive(&stream);
     Box::new(stream)
 }
 

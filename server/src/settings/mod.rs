@@ -139,6 +139,8 @@ settings! {
     idle_in_transaction_session_timeout: Option<Duration> = None, Timeout, Reload;
     /// The memory for the sorts, joins and groups of a statement, until its session sets another limit.
     default_work_mem: usize = 256 << 20, Size(64 << 10, 1 << 30), Restart;
+    /// The memory for all sessions together. Without it, they get a third of what the caches leave of the machine or container.
+    max_client_memory: Option<usize> = None, Optional(Size(4 << 20, 1 << 50)), Reload;
     /// The memory for the writes and locks of a transaction. A larger one moves its writes to the disk, and locks whole tables.
     transaction_memory: usize = 24 << 20, Size(1 << 20, 24 << 20), Restart;
 

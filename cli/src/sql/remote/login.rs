@@ -60,6 +60,7 @@ async fn open(address: &Address, mode: SslMode, tls: Option<&TlsConnector>) -> a
         Address::Socket(path) => return Ok(Box::new(UnixStream::connect(path).await?)),
     };
     let mut stream = TcpStream::connect((host, port)).await?;
+    server::hosting::keep_alive(&stream);
     stream.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
     stream.write_all(&encoded(&Greeting::Tls)).await?;
