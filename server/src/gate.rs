@@ -36,8 +36,12 @@ pub struct Pass {
 }
 
 pub enum Seat {
-    Regular { _token: Arc<()> },
-    Surplus { _token: Arc<()> },
+    Regular {
+        _token: Arc<()>,
+    },
+    Surplus {
+        _token: Arc<()>,
+    },
     /// The connection is not counted, so it must end before the next one is accepted.
     Missing,
 }
@@ -60,7 +64,13 @@ impl Gate {
         if now.require_tls && tls.is_none() {
             return Err(Error::NeedsCertificates("--require-tls"));
         }
-        Ok(Self { settings, tls, shares: Shares::new(None, None), regular: Seats::default(), surplus: Seats::default() })
+        Ok(Self {
+            settings,
+            tls,
+            shares: Shares::new(None, None),
+            regular: Seats::default(),
+            surplus: Seats::default(),
+        })
     }
 
     pub fn tls(&self) -> Option<SharedTls> {

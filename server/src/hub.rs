@@ -83,7 +83,17 @@ impl Hub {
         let memory = MemoryBudget::new(client_memory(&settings.get(), runtime.memory()));
         let observation = Observation::new(settings.clone(), Arc::clone(&runtime), memory.clone())?;
         Ok((
-            Self { runtime, settings, observation, memory, inbox, node, incarnation, numbers, sessions: Arc::default() },
+            Self {
+                runtime,
+                settings,
+                observation,
+                memory,
+                inbox,
+                node,
+                incarnation,
+                numbers,
+                sessions: Arc::default(),
+            },
             messages,
         ))
     }

@@ -65,7 +65,8 @@ enum Milestone {
 
 impl Link {
     pub fn new(connection: Connection, socket: Socket, origin: Origin, hub: Hub) -> Self {
-        let (connection, termination) = observe::monitored(connection.parsing_apart().sharing(hub.memory.clone()), origin, &hub);
+        let (connection, termination) =
+            observe::monitored(connection.parsing_apart().sharing(hub.memory.clone()), origin, &hub);
         let client = Client { socket, origin, input: BytesMut::new(), left_at: None };
         let (output, opened_at) = (Bytes::new(), hub.runtime.now());
         Self {

@@ -126,7 +126,7 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
     ) -> Result<Ending, Error> {
         let Self { host, hub, reception, gate, password, departures } = self;
         if let Some(tls) = gate.tls() {
-            hub.runtime.spawn(Box::pin(tls.watch(hub.clone())));
+            hub.spawn_vital("the task that renews the certificates", tls.watch(hub.clone()));
         }
         let (runtime, clients) = (Arc::clone(&hub.runtime), Clients::new(hub.clone(), gate));
         let doors = open_doors(host.is_alone(), listeners, clients.clone(), reception, ready);

@@ -154,8 +154,10 @@ impl Conversation<'_> {
         let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
         let tree = if name.is_empty() || text.len() > MAX_PARSED_BYTES { 0 } else { size_of_tree(&text) };
         let memory = self.reserve(&name, text.len() + tree)?;
-        self.statements
-            .insert(name, Prepared { text, command, params, described: Vec::new(), known: Known::default(), _memory: memory });
+        self.statements.insert(
+            name,
+            Prepared { text, command, params, described: Vec::new(), known: Known::default(), _memory: memory },
+        );
         Ok(())
     }
 

@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use engine::sql::parse_until;
 use engine::sql::memory::Reservation;
+use engine::sql::parse_until;
 use engine_base::latch::Latch;
 
-use crate::client::MAX_PARSED_BYTES;
 use crate::cancel::Canceller;
+use crate::client::MAX_PARSED_BYTES;
 use crate::connection::Effect;
 use crate::failure::Failure;
 use crate::port::Port;

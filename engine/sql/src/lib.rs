@@ -30,6 +30,7 @@
 //! |---|---|
 //! | `names` | qualified names, quoting, and hints for misspelled names |
 //! | `error` | errors with their SQLSTATEs, and notices |
+//! | `memory` | the budget of memory that the sessions of a host share |
 //! | [`types`] | values, their types, and casts |
 //! | [`schema`] | definitions of tables, sequences and routines; the encoding of rows and keys |
 //! | **`syntax`** | the lexer, the parser and the syntax tree |

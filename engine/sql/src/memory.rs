@@ -128,7 +128,9 @@ impl Reservation {
 
     #[inline]
     pub fn clear(&mut self) {
-        if self.counted > 0 && let Some(counts) = &self.budget.0 {
+        if self.counted > 0
+            && let Some(counts) = &self.budget.0
+        {
             counts.used.fetch_sub(self.counted, Relaxed);
         }
         self.bytes = 0;

@@ -351,7 +351,12 @@ fn execute(
 }
 
 /// Passes all parts of a result to `take`, except for the last one.
-fn in_parts(mut source: Rows<'_>, columns: &[Column], mut memory: Reservation, take: TakePart<'_>) -> Result<Output, Failure> {
+fn in_parts(
+    mut source: Rows<'_>,
+    columns: &[Column],
+    mut memory: Reservation,
+    take: TakePart<'_>,
+) -> Result<Output, Failure> {
     let part = |rows| Output::Select { columns: columns.to_vec(), rows };
     let (mut rows, mut size) = (Vec::new(), 0);
     while let Some(batch) = source.next_batch()? {

@@ -67,7 +67,13 @@ impl<D: Disk> TemporaryFiles<D> {
             }
         }
         let open_files = FileQuota::for_temporary_files(&disk);
-        Ok(Self { disk, usage: Arc::default(), memory: MemoryBudget::default(), open_files, spare_file: Arc::default() })
+        Ok(Self {
+            disk,
+            usage: Arc::default(),
+            memory: MemoryBudget::default(),
+            open_files,
+            spare_file: Arc::default(),
+        })
     }
 
     /// The jobs with these files share a budget, and so spill or fail before they reach `work_mem` if it runs low.

@@ -102,7 +102,8 @@ impl LogQueue {
         let mut state = self.state();
         let goal = state.added;
         while state.written + state.dropped < goal {
-            let (next, wait) = self.has_progressed.wait_timeout(state, PATIENCE).unwrap_or_else(PoisonError::into_inner);
+            let (next, wait) =
+                self.has_progressed.wait_timeout(state, PATIENCE).unwrap_or_else(PoisonError::into_inner);
             if wait.timed_out() {
                 return;
             }

@@ -383,7 +383,9 @@ impl<'a> Memory<'a> {
 
     /// Reserves memory only if that is within the limit.
     pub fn try_take(&mut self, bytes: usize) -> bool {
-        self.ctx.memory.get() + bytes <= self.spill_limit && self.reservation.try_add(bytes) && self.take_within(bytes, self.spill_limit)
+        self.ctx.memory.get() + bytes <= self.spill_limit
+            && self.reservation.try_add(bytes)
+            && self.take_within(bytes, self.spill_limit)
     }
 
     /// Reserves memory, or fails: for rows that cannot spill.

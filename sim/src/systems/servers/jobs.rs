@@ -47,6 +47,9 @@ impl<'a> Jobs<'a> {
     }
 
     pub fn start(&self, job: Job<Files>) {
+        if self.machine.resources.0.read().lacks_threads {
+            return job.refuse(&std::io::ErrorKind::WouldBlock.into());
+        }
         let Some(interleaving) = self.world.scenario.environment.jobs else {
             let duration = Duration::from_millis(self.world.below(50) as u64);
             madsim::task::spawn_local(async move {

@@ -29,8 +29,10 @@ use super::network::{Network, elapsed, ip_of};
 use super::observer::ProcessObserver;
 use super::overdue::Overdue;
 use super::record::Record;
+use super::resources::{Doom, Resources};
 use super::rest::Inspection;
 use super::stores::Store;
+use super::trials::Trial;
 use super::triggers::Triggers;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, Draw as _, below};
@@ -83,6 +85,7 @@ pub struct Machine {
     pub(super) health: Health,
     pub(super) disk_stalled: Hold,
     pub(super) jobs_held: Hold,
+    pub(super) resources: Resources,
     /// Whether a fault has ever filled its disk.
     pub(super) was_full: Cell<bool>,
     pub(super) power_losses: Cell<u32>,
@@ -141,6 +144,10 @@ impl Machine {
 
     pub fn sql_address(&self) -> SocketAddr {
         (ip_of(self.number), self.port.get() + 1).into()
+    }
+
+    pub fn metrics_address(&self) -> SocketAddr {
+        (ip_of(self.number), 6_000).into()
     }
 
     /// Its next process listens on other ports.
@@ -207,7 +214,7 @@ impl World {
         let network = Network::new(scenario.seed, scenario.window, scenario.split_ppm);
         Self {
             dice: RefCell::new(Dice::of([scenario.seed, 2, 0, 0])),
-            runtime: network.runtime(ip_of(OUTSIDE), 100),
+            runtime: network.runtime(ip_of(OUTSIDE), 100, Resources::default()),
             active_faults: Cell::new(0),
             is_disturbed: Cell::new(false),
             has_collected: Cell::new(false),
@@ -292,6 +299,7 @@ impl World {
             health: Health::default(),
             disk_stalled: Hold::default(),
             jobs_held: Hold::default(),
+            resources: Resources::default(),
             was_full: Cell::new(false),
             power_losses: Cell::new(0),
             inspection: RefCell::default(),
@@ -374,19 +382,27 @@ impl World {
         ended: oneshot::Receiver<()>,
     ) -> Result<Ending, server::Error> {
         let (sql, peer) = (machine.sql_address(), machine.peer_address());
+        machine.resources.reset(&machine.disk, self.scenario.open_files);
+        let listen = async |address| machine.resources.listener(self.network.listen(address).await);
         let mut listeners = Listeners::default();
-        listeners.clients.push(self.network.listen(sql).await);
-        listeners.peers.push(self.network.listen(peer).await);
+        listeners.clients.push(listen(sql).await);
+        listeners.peers.push(listen(peer).await);
         listeners.peers.extend(super::password::control_socket(self, machine).await);
+        // To bind a port takes time, which would change the runs of earlier traces.
+        let has_metrics = self.scenario.trials.contains(&Trial::Overload);
+        let metrics = if has_metrics { Some(listen(machine.metrics_address()).await) } else { None };
         let drift_percent = if self.scenario.has_wrong_clocks() { 10 } else { 1 };
         let pace_percent = 100 - drift_percent + self.below(2 * drift_percent + 1);
-        let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32);
+        let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32, machine.resources.clone());
         let files = machine.unlock().map_err(node::Error::from)?;
         let settings = self.settings(machine, join);
         let observer = ProcessObserver::new(self, machine);
         let jobs = Jobs::new(self, machine);
         let process =
             Process::open_observed(runtime, files, settings, sql, Some(peer), &Plugins::default(), observer).await?;
+        if let Some(listener) = metrics {
+            process.metrics_port().open(listener);
+        }
         let (ready, id) = oneshot::channel();
         let (world, announced) = (Rc::clone(self), Rc::clone(machine));
         madsim::task::spawn_local(async move { id.await.map(|id| world.note_ready(&announced, id)) });
@@ -437,6 +453,10 @@ impl World {
             }
             Ok(_) => {
                 self.record.note(format!("m{number} has ended"));
+                State::Down
+            }
+            Err(server::Error::Panicked) if machine.resources.0.read().doom == Doom::Struck => {
+                self.record.note(format!("m{number} ends, because a task has died"));
                 State::Down
             }
             Err(error) => {

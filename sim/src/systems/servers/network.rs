@@ -22,6 +22,7 @@ use madsim::time::TimeHandle;
 use server::hosting::{Listener, Origin, Runtime, Socket, Task};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::resources::Resources;
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
 
 /// The clocks of all machines begin about here, in milliseconds since 1970.
@@ -170,8 +171,8 @@ impl Network {
     }
 
     /// The runtime of a machine, whose clock takes `pace_percent` of the true time for a second.
-    pub fn runtime(&self, ip: IpAddr, pace_percent: u32) -> Arc<dyn Runtime> {
-        Arc::new(Madsim { network: self.clone(), ip, pace_percent })
+    pub(super) fn runtime(&self, ip: IpAddr, pace_percent: u32, resources: Resources) -> Arc<dyn Runtime> {
+        Arc::new(Madsim { network: self.clone(), ip, pace_percent, resources })
     }
 
     /// From now on, the time of day of a machine is so far ahead of the true time, without a drift.
@@ -215,6 +216,7 @@ struct Madsim {
     network: Network,
     ip: IpAddr,
     pace_percent: u32,
+    resources: Resources,
 }
 
 impl Runtime for Madsim {
@@ -244,12 +246,17 @@ impl Runtime for Madsim {
     }
 
     fn spawn(&self, task: Task<'static>) {
-        madsim::task::spawn(task);
+        madsim::task::spawn(self.resources.clone().run(task));
+    }
+
+    fn memory(&self) -> Option<usize> {
+        self.resources.0.read().memory
     }
 
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>> {
         let to = address.parse().expect("the simulator gives out IP addresses");
-        Box::pin(self.network.clone().connect(self.ip, to))
+        let (connect, resources) = (self.network.clone().connect(self.ip, to), self.resources.clone());
+        Box::pin(async move { resources.open(connect.await?) })
     }
 }
 

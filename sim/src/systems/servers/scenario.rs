@@ -17,6 +17,9 @@ use crate::systems::source::Source;
 /// The most machines in a run, with those that join later.
 pub(super) const MAX_MACHINES: u8 = 12;
 
+/// The lowest limit of open files that systems have by default.
+const OPEN_FILES: u32 = 256;
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -39,6 +42,9 @@ pub struct Scenario {
     pub raft_log_size: u32,
     pub peer_queue_size: u32,
     pub retention: u32,
+    /// How many files and sockets a server can have open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) open_files: Option<u32>,
     pub steps: Vec<Step>,
     pub trials: Vec<Trial>,
     /// The machines get these stores in turn. Without any, each has a plain B+ tree.
@@ -71,6 +77,7 @@ impl Scenario {
             raft_log_size: 1_024 + scaled(random, 1 << 20) as u32,
             peer_queue_size: 1_024 + scaled(random, 1 << 20) as u32,
             retention: if chance(random, 200_000) { 10 } else { 100_000 },
+            open_files: Some(OPEN_FILES),
             steps: faults::draw(source, overrides),
             trials: Trial::draw(random),
             stores: Store::draw(source),
@@ -123,6 +130,7 @@ impl Scenario {
             ("split_ppm", self.split_ppm, 0, MILLION / 2),
             ("raft_log_size", self.raft_log_size, 1_024, u32::MAX),
             ("peer_queue_size", self.peer_queue_size, 1_024, u32::MAX),
+            ("open_files", self.open_files.unwrap_or(OPEN_FILES), OPEN_FILES, 512),
             ("retention", self.retention, 10, u32::MAX),
         ];
         ranges.into_iter().try_for_each(|(field, value, least, most): (_, u32, u32, u32)| {
@@ -148,6 +156,7 @@ impl Scenario {
         let steps = self.steps.iter().map(|step| ("fault", step.to_string()));
         let stores = self.stores.iter().map(|store| ("store", store.to_string()));
         rows.into_iter()
+            .chain(self.open_files.map(|limit| ("open files", limit.to_string())))
             .chain(stores)
             .chain(steps)
             .chain(self.branch.map(|branch| ("branch", branch.to_string())))

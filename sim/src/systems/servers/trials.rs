@@ -24,6 +24,7 @@ use super::life_cycle;
 use super::machines::{Machine, World};
 use super::odd_node;
 use super::password;
+use super::overload;
 use super::run::settle;
 use super::sql::Connection;
 use crate::hardware::disk::SimDisk;
@@ -83,6 +84,8 @@ pub enum Trial {
     SmallDisks,
     /// The control socket of any node resets the password of the superuser, and a peer port does not.
     Password,
+    /// A server stays within its files, memory and threads, and notices a port that dies.
+    Overload,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
@@ -111,6 +114,7 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::Copies, "copies", 300_000),
     (Trial::EmptyFounder, "empty-founder", 350_000),
     (Trial::SmallDisks, "small-disks", 450_000),
+    (Trial::Overload, "overload", 250_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -175,6 +179,7 @@ impl Trial {
             Self::Copies => life_cycle::copies(world, &machine).await,
             Self::EmptyFounder => life_cycle::empty_founder(world, &machine).await,
             Self::Garbage => garbage(world, &machine).await,
+            Self::Overload => overload::hold(world, &machine).await,
             Self::Orphans => orphans(world, &machine).await,
             Self::Notification => notification(world, &machine).await,
             Self::Oversized => oversized(world, &machine).await,
