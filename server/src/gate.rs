@@ -13,8 +13,8 @@ use engine::sql::{self, SqlState};
 use engine_postgres::{Connection, Encryption, Guard, Locality};
 
 use crate::failure::Error;
-use crate::renewal::SharedTls;
 use crate::limits::Shares;
+use crate::renewal::SharedTls;
 use crate::runtime::Origin;
 use crate::settings::SharedSettings;
 use crate::tls::Tls;

@@ -12,8 +12,8 @@ use super::orders::{Answer, Order};
 use super::{Cluster, Event};
 use crate::failure::Error;
 use crate::hub::{Hub, Message};
-use crate::renewal::SharedTls;
 use crate::limits::port::{self, Newcomer};
+use crate::renewal::SharedTls;
 use crate::runtime::{Listener, Origin, Runtime, Socket};
 use crate::settings::Settings;
 

@@ -13,8 +13,8 @@ mod memory;
 mod os;
 #[cfg(unix)]
 mod owner;
-mod reserve;
 mod quota;
+mod reserve;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -36,9 +36,9 @@ pub use os::{OsDisk, OsFile, OsLock, SyncMode};
 #[doc(hidden)]
 pub use owner::Owner;
 #[doc(hidden)]
-pub use reserve::Reserve;
-#[doc(hidden)]
 pub use quota::{FileQuota, Permit};
+#[doc(hidden)]
+pub use reserve::Reserve;
 #[doc(hidden)]
 pub use tail::{Content, TailCheck, places_of_header};
 pub use writing::{Extent, Writing};
