@@ -42,6 +42,7 @@ struct Dialogue<'s> {
     first_unread: Time,
     /// Earlier positions may have been collected.
     oldest_kept: Version,
+    last_transaction_id: i64,
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
@@ -53,7 +54,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         scene.database.cache_results(1 << 16);
     }
     let [mut writer, mut reader] = [(); 2].map(|()| scene.database.session());
-    let mut dialogue = Dialogue { scene, commits: Vec::new(), first_unread: 0, oldest_kept: 0 };
+    let mut dialogue = Dialogue { scene, commits: Vec::new(), first_unread: 0, oldest_kept: 0, last_transaction_id: 0 };
     // Both sessions share a thread, so a wait for a lock would never end.
     dialogue.run(&mut reader, "SET implicit_locks = off")?;
     dialogue.commit(&mut writer, "CREATE TABLE t (k int PRIMARY KEY, v int UNIQUE)", BTreeMap::new())?;
@@ -70,6 +71,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
                 dialogue.run(&mut writer, "VACUUM FULL")?;
             }
             (10, _) => dialogue.run(&mut writer, "VACUUM")?,
+            (23, _) => dialogue.check_ids(&mut writer)?,
             (11..15, None) => {
                 let (clause, commit) = dialogue.draw_past();
                 let answer = dialogue.ask(&mut reader, &format!("BEGIN READ ONLY{clause}"), 1);
@@ -122,6 +124,14 @@ impl Dialogue<'_> {
         };
         self.commits.push(Commit { position: position.cast_unsigned(), time: NOW.get().max(self.first_unread), rows });
         Ok(())
+    }
+
+    /// Without a crash, an embedded database leaves no gap between its transaction ids.
+    fn check_ids(&mut self, session: &mut Session<Store>) -> Result<(), Wrong> {
+        self.last_transaction_id += 1;
+        let answer = self.ask(session, "SELECT txid_current(), orrery_snapshot() FROM (VALUES (1), (2)) AS two", 3);
+        let row = [self.last_transaction_id, self.scene.database.position().cast_signed()].map(Value::Integer);
+        compare(self.scene, "the ids of a transaction and its snapshot", &answer, &Ok(vec![row.to_vec(); 2]))
     }
 
     fn write(&mut self, session: &mut Session<Store>) -> Result<(), Wrong> {
