@@ -102,7 +102,6 @@ impl<'a, S: System> Tally<'a, S> {
         universe: impl FnOnce() -> Universe,
     ) -> Result<(), trace::Error<S>> {
         let guided = matches!(origin, Origin::Search | Origin::SearchPlayedTwice);
-        let name = report.scenario.clone();
         if guided {
             report.scenario = VARIATION.into();
         }
@@ -112,7 +111,7 @@ impl<'a, S: System> Tally<'a, S> {
         if report.outcome.is_pass() {
             self.progress.advance(1);
         } else {
-            let Report { seed, outcome, digest, .. } = report;
+            let Report { seed, scenario: name, outcome, digest, .. } = report;
 
             let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
             universe().save(digest, outcome.clone(), &path)?;
