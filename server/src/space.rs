@@ -43,3 +43,22 @@ pub fn fits(stored: Result<(), Error>) -> Result<bool, Error> {
         stored => stored.map(|()| true),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use engine::disk::MemDisk;
+
+    use super::*;
+
+    #[test]
+    fn a_write_gets_the_reserve_until_none_is_left() {
+        let disk = MemDisk::new();
+        disk.create_dir("reserve").unwrap();
+        disk.open("reserve/0").unwrap();
+        disk.open("reserve/1").unwrap();
+        let full = || Err(disk::Error::new("write", "node.json", ErrorKind::NoSpace));
+        with_reserve(&disk, || if disk.exists("reserve/1")? { full() } else { Ok(()) }).unwrap();
+        assert_eq!(disk.list("reserve").unwrap(), ["0"]);
+        assert_eq!(with_reserve(&disk, full), full());
+    }
+}

@@ -202,3 +202,29 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::Plan;
+    use crate::storage::Cost;
+
+    /// Whether node 1 of three takes a commit, if its present peers have so many mebibytes.
+    fn admits(leader: NodeId, peers: &[(NodeId, Option<u64>)]) -> bool {
+        let room = |mebibytes: u64| Room { free: mebibytes << 20, reserve: 2 << 20, cost: Cost::default() };
+        let reports = peers.iter().map(|&(id, free)| (id, SpaceReport { room: free.map(room), ..SpaceReport::default() }));
+        let members = Members { voters: [1, 2, 3].into(), outgoing: [].into(), plan: Plan::of([1, 2, 3]) };
+        let view = Some((1, Some(leader), members));
+        PeerSpace { reports: reports.collect(), view, ..PeerSpace::default() }.admit(Demand::ORDINARY).is_ok()
+    }
+
+    #[test]
+    fn a_commit_needs_room_on_the_leader_and_on_a_majority() {
+        assert!(admits(1, &[(2, Some(2)), (3, Some(9))]));
+        assert!(!admits(2, &[(2, Some(2)), (3, Some(9))]));
+        assert!(!admits(1, &[(2, Some(2)), (3, Some(2))]));
+        assert!(admits(1, &[(2, Some(2)), (3, None)]), "an earlier release tells nothing");
+        assert!(!admits(1, &[(2, Some(2))]), "a node that is down stores nothing");
+        assert!(admits(1, &[]), "no disk is to blame");
+    }
+}

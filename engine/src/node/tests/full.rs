@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cluster::open_store;
 use super::panics::statement;
 use crate::disk::{DeferringDisk, Disk};
-use crate::node::protocol::{Body, ReplyBody, Request};
+use crate::node::protocol::{Body, Message, ReplyBody, Request};
 use crate::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use crate::raft;
 use crate::sql::{Output, SqlState};
@@ -19,8 +19,8 @@ struct Alone<D: Disk> {
     requests: u64,
 }
 
-fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node<D, BitCask<D>> {
-    let config = Config {
+fn config() -> Config {
+    Config {
         id: 1,
         peers: BTreeSet::new(),
         raft: raft::Options::default(),
@@ -29,8 +29,11 @@ fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node<D, BitCask<D>> {
         // A collection is always due.
         retention: Some(1),
         buggify: 0,
-    };
-    Node::open(config, disk.clone(), earlier_lives + 1, open_store(disk)).unwrap()
+    }
+}
+
+fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node<D, BitCask<D>> {
+    Node::open(config(), disk.clone(), earlier_lives + 1, open_store(disk)).unwrap()
 }
 
 impl<D: Disk> Alone<D> {
@@ -170,4 +173,40 @@ fn a_commit_in_the_log_succeeds_though_the_disk_has_become_full() {
     client.node.step(Input::Tick).unwrap();
     let answer = client.answer();
     assert!(matches!(answer, ReplyBody::Executed { committed: Some(_), .. }), "{answer:?}");
+}
+
+#[test]
+fn only_removals_may_use_the_reserve() {
+    let disk = FaultyDisk::default();
+    let mut client = Alone::start(&disk);
+    client.node.keep_reserve().unwrap();
+    client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
+    client.execute("INSERT INTO t VALUES (1), (2)", false).unwrap();
+    disk.limit_space(2 << 20);
+    assert_eq!(client.execute("INSERT INTO t VALUES (3)", false), Err(SqlState::DISK_FULL));
+    assert!(client.node.is_disk_full());
+    client.execute("DELETE FROM t WHERE id = 1", false).unwrap();
+    disk.limit_space(512 << 10);
+    assert_eq!(client.execute("DELETE FROM t", false), Err(SqlState::DISK_FULL));
+    client.execute("DROP TABLE t", false).unwrap();
+}
+
+#[test]
+fn a_full_follower_waits_and_catches_up() {
+    let disk = FaultyDisk::default();
+    node::format(&disk).unwrap();
+    let deferring = DeferringDisk::new(disk.clone());
+    let config = Config { peers: [2, 3].into(), ..config() };
+    let mut node = Node::open(config, deferring.clone(), 1, open_store(&deferring)).unwrap();
+    node.keep_reserve().unwrap();
+    for (space, answers) in [(0, false), (0, false), (1 << 30, true)] {
+        disk.limit_space(space);
+        let append = raft::Append { prev_index: 0, prev_term: 0, entries: Vec::new(), commit: 0, round: 0, matched: 0 };
+        let envelope = raft::Envelope { from: 2, to: 1, term: 1, message: raft::Message::Append(append) };
+        node.step(Input::Tick).unwrap();
+        node.step(Input::Peer(Message::Raft(envelope))).unwrap();
+        let mut ready = Ready::default();
+        node.ready(&mut ready).unwrap();
+        assert_eq!(ready.messages.iter().any(|message| matches!(message, Message::Raft(_))), answers);
+    }
 }
