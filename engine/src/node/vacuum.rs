@@ -84,6 +84,11 @@ pub(super) struct Vacuums {
 }
 
 impl Vacuums {
+    /// Lets the store shrink, as after VACUUM FULL, when it is collected up to this watermark.
+    pub fn shrink_after(&mut self, watermark: Version) {
+        self.shrink_after = Some(watermark);
+    }
+
     pub fn has(&self, client: ClientId) -> bool {
         self.clients.contains(&client)
     }
@@ -205,6 +210,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             }
         }
         self.gateway.space.is_current &= !has_written;
+        self.draw_on_reserve()?;
         // A disk that is behind has not made the last step durable yet.
         let is_durable = !self.disk.is_behind();
         let outcome = |wait: &VacuumWait| {
@@ -263,7 +269,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             None => false,
         };
         let has_written = [collected, shrunk].contains(&Some(Progress::More));
-        self.gateway.space.is_current &= !has_written;
+        self.gateway.space.is_current &= !has_written && !has_answered;
         Ok(has_answered || counts || has_written)
     }
 
@@ -272,6 +278,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         &mut self,
         step: impl FnOnce(&mut Store<S>) -> Result<Progress, mvcc::Error>,
     ) -> Result<Option<Progress>, Error> {
+        self.draw_on_reserve()?;
         if self.disk.is_behind() {
             return Ok(None);
         }
