@@ -133,6 +133,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// Keeps the reserve from other programs, the more of it the fuller the disk is.
     pub(super) fn hold_reserve(&self) -> Result<(), Error> {
         let Some(room) = self.gateway.space.measured.filter(|room| room.reserve > 0) else { return Ok(()) };
+        if let Some(usage) = &self.gateway.space.temporary {
+            usage.lends_reserve.store(room.is_full(), Relaxed);
+        }
         let most = (AMPLE_SPACE.saturating_sub(room.free) / 8).clamp(1, LARGEST_COPY);
         Ok(self.disk.hold_reserve(room.reserve.min(most))?)
     }

@@ -7,6 +7,8 @@
 //! would be free without them, after the space that commits need. With 10 GiB free, for example, they can grow to 5
 //! GiB. A write beyond that fails its statement, whose files are then removed.
 //!
+//! On a full node, which takes no ordinary commits anyway, they may borrow its [reserve](super::room). A large DELETE needs that.
+//!
 //! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the
 //! space. [`TemporaryFiles::open`] removes those that a crash has left.
 //!
@@ -14,11 +16,12 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use super::Node;
 use super::commits::SPARE_SPACE;
-use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit};
+use super::room::LAST_SPACE;
+use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit, Reserve};
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::memory::MemoryBudget;
 use crate::storage::Storage;
@@ -51,6 +54,7 @@ pub(super) struct Usage {
     taken: AtomicU64,
     /// The bytes that commits under way will take.
     pub promised: AtomicU64,
+    pub lends_reserve: AtomicBool,
 }
 
 impl<D: Disk> TemporaryFiles<D> {
@@ -113,6 +117,21 @@ struct Share<D: Disk> {
 }
 
 impl<D: Disk> Share<D> {
+    /// Frees so many bytes from the node's reserve, if that can spare them.
+    fn borrow(&self, bytes: u64) -> Result<bool, Error> {
+        let TemporaryFiles { disk, usage, .. } = &self.files;
+        if !usage.lends_reserve.load(Relaxed) {
+            return Ok(false);
+        }
+        let mut reserve = Reserve::open(disk.clone())?;
+        let needed = bytes + usage.promised.load(Relaxed) + 2 * LAST_SPACE;
+        if disk.free_space()?.is_some_and(|free| free + reserve.bytes() < needed) {
+            return Ok(false);
+        }
+        while disk.free_space()?.is_some_and(|free| free < bytes + OVERHEAD) && reserve.release()? {}
+        Ok(true)
+    }
+
     /// Fails if that would leave less space free than all files take.
     fn grow_to(&self, bytes: u64) -> Result<(), Error> {
         let TemporaryFiles { disk, usage, .. } = &self.files;
@@ -121,7 +140,7 @@ impl<D: Disk> Share<D> {
         // Counted before the check, so that jobs which grow at the same time see each other.
         let taken = usage.taken.fetch_add(more, Relaxed) + more;
         let for_commits = usage.promised.load(Relaxed) + SPARE_SPACE.get() as u64;
-        if disk.free_space()?.is_some_and(|free| free < more + for_commits + taken) {
+        if disk.free_space()?.is_some_and(|free| free < more + for_commits + taken) && !self.borrow(more)? {
             probe!("a temporary file was refused the space that the log needs");
             return Err(Error::new("write", &self.path, ErrorKind::NoSpace));
         }
