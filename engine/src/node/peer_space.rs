@@ -212,7 +212,8 @@ mod tests {
     /// Whether node 1 of three takes a commit, if its present peers have so many mebibytes.
     fn admits(leader: NodeId, peers: &[(NodeId, Option<u64>)]) -> bool {
         let room = |mebibytes: u64| Room { free: mebibytes << 20, reserve: 2 << 20, cost: Cost::default() };
-        let reports = peers.iter().map(|&(id, free)| (id, SpaceReport { room: free.map(room), ..SpaceReport::default() }));
+        let reports =
+            peers.iter().map(|&(id, free)| (id, SpaceReport { room: free.map(room), ..SpaceReport::default() }));
         let members = Members { voters: [1, 2, 3].into(), outgoing: [].into(), plan: Plan::of([1, 2, 3]) };
         let view = Some((1, Some(leader), members));
         PeerSpace { reports: reports.collect(), view, ..PeerSpace::default() }.admit(Demand::ORDINARY).is_ok()

@@ -45,6 +45,8 @@ impl<D: Disk> Clone for DeferringDisk<D> {
 
 struct State<F> {
     is_dry_run: bool,
+    /// Whether the log has told that changes wait.
+    has_warned: bool,
     /// The changes that wait, the oldest first.
     queue: VecDeque<Change<F>>,
     /// The names that these changes have created or removed.
@@ -80,10 +82,15 @@ impl<F> State<F> {
     fn push(&mut self, change: Change<F>) {
         if !self.defers() {
             probe!("changes wait in memory because the disk is full");
-            tracing::warn!(target: "engine::disk::deferring", "the disk is full: changes wait in memory, and writes fail until there is space");
         }
         if !self.is_dry_run {
             self.queue.push_back(change);
+        }
+    }
+
+    fn warn_once(&mut self) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(target: "engine::disk::deferring", "the disk is full: changes wait in memory, and writes fail until there is space");
         }
     }
 
@@ -133,7 +140,11 @@ impl<D: Disk> DeferringDisk<D> {
 
     fn with(disk: D, is_dry_run: bool) -> Self {
         let (queue, names, shadowed, open) = Default::default();
-        Self { disk, state: Arc::new(Latch::new(State { is_dry_run, queue, names, shadowed, open })), reserve: None }
+        Self {
+            disk,
+            state: Arc::new(Latch::new(State { is_dry_run, has_warned: false, queue, names, shadowed, open })),
+            reserve: None,
+        }
     }
 
     fn has(&self, state: &State<D::File>, path: &str) -> Result<bool, Error> {
@@ -305,20 +316,27 @@ impl<D: Disk> Disk for DeferringDisk<D> {
     }
 
     fn catch_up(&self) -> Result<(), Error> {
-        if !self.is_behind() || self.reserved() == 0 && self.disk.free_space()? == Some(0) {
+        if !self.is_behind() {
+            return Ok(());
+        }
+        if self.reserved() == 0 && self.disk.free_space()? == Some(0) {
+            self.state.write().warn_once();
             return Ok(());
         }
         let mut state = self.state.write();
         while let Some(change) = state.queue.front() {
             while !self.perform(change)? {
                 if !self.reserve.as_ref().map_or(Ok(false), |reserve| reserve.write().release())? {
+                    state.warn_once();
                     return Ok(());
                 }
             }
             state.queue.pop_front();
         }
         probe!("a disk that was full has taken the changes that waited");
-        tracing::info!(target: "engine::disk::deferring", "the disk has space again");
+        if std::mem::take(&mut state.has_warned) {
+            tracing::info!(target: "engine::disk::deferring", "the disk has space again");
+        }
         state.names.clear();
         for inode in std::mem::take(&mut state.shadowed) {
             inode.write().shadow = None;
