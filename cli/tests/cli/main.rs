@@ -15,6 +15,7 @@ mod outdated;
 mod passwords;
 mod permissions;
 mod remote;
+mod resources;
 mod serving;
 mod settings;
 mod sql;

@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, NoTls};
 
+use crate::nodes::eventually;
 use crate::support::{Served, orrery, run};
 
 /// Starts a server whose log goes to the file `log`. Returns the rest of its standard output too.
@@ -25,7 +26,7 @@ pub fn serve(place: &Path, flags: &[&str]) -> (Served, impl Iterator<Item = Stri
     (Served { process, port: ready.rsplit(' ').next().unwrap().parse().unwrap() }, lines)
 }
 
-async fn connect(server: &Served, login: &str) -> Result<Client, tokio_postgres::Error> {
+pub async fn connect(server: &Served, login: &str) -> Result<Client, tokio_postgres::Error> {
     let (client, connection) =
         tokio_postgres::connect(&format!("host=127.0.0.1 port={} {login}", server.port), NoTls).await?;
     tokio::spawn(connection);
@@ -44,7 +45,9 @@ pub fn http(address: &str, request: &str) -> (u16, String) {
 fn records(file: &Path) -> Vec<Value> {
     let text = fs::read_to_string(file).unwrap();
     assert!(!text.contains("sesame"), "{text}");
-    text.lines().map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}"))).collect()
+    // The server may be writing the last line.
+    let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    lines.map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}"))).collect()
 }
 
 #[tokio::test]
@@ -174,6 +177,7 @@ async fn the_log_follows_its_settings_and_has_no_passwords() {
     );
 
     client.batch_execute("SELECT n FROM t WHERE n = 7").await.unwrap();
+    eventually(|| logged("slow statement").iter().any(|slow| slow["statement"] == "SELECT n FROM t WHERE n = 7"));
     let slow = logged("slow statement").pop().unwrap();
     assert!(slow["plan"].as_str().unwrap().contains("Key lookup: t (n = 7)"), "{slow}");
     assert!(slow["span"]["name"] == "statement" && slow["span"]["pid"] == slow["pid"], "{slow}");
@@ -181,7 +185,7 @@ async fn the_log_follows_its_settings_and_has_no_passwords() {
     client.batch_execute("CREATE USER ann PASSWORD 'open' 'sesame'").await.unwrap_err();
     client.batch_execute("SELECT format('ALTER ROLE ann PASSWORD %L', 'sesame')").await.unwrap();
     client.batch_execute("CREATE USER ann PASSWORD 'sesame'").await.unwrap();
-    assert_eq!(logged("slow statement").pop().unwrap()["statement"], "CREATE USER ann PASSWORD '********'");
+    eventually(|| logged("slow statement").pop().unwrap()["statement"] == "CREATE USER ann PASSWORD '********'");
 }
 
 #[tokio::test]
@@ -224,7 +228,7 @@ async fn the_audit_log_keeps_what_was_tried() {
     assert!(owner.query("SELECT n FROM t", &[]).await.unwrap().is_empty());
     let refused = connect(&server, "user=ann password=sesame").await.unwrap_err();
     assert_eq!(refused.code(), Some(&SqlState::IO_ERROR));
-    assert!(fs::read_to_string(place.path().join("log")).unwrap().contains("cannot write the audit log"));
+    eventually(|| fs::read_to_string(place.path().join("log")).unwrap().contains("cannot write the audit log"));
     fs::remove_dir(&file).unwrap();
     owner.batch_execute("INSERT INTO t VALUES (3)").await.unwrap();
     assert!(records(&file).iter().any(|record| record["statement"] == "INSERT INTO t VALUES (3)"));
