@@ -19,6 +19,9 @@ use crate::runtime::Origin;
 use crate::settings::SharedSettings;
 use crate::tls::Tls;
 
+/// The time of a surplus connection. Idle ones must soon make room for a request to cancel.
+const SURPLUS_TIME: Duration = Duration::from_secs(5);
+
 pub struct Gate {
     settings: SharedSettings,
     tls: Option<SharedTls>,
@@ -105,7 +108,8 @@ impl Gate {
             return (Connection::refusing_with(error), pass(Seat::Missing));
         };
         guard.refusal = Some(error);
-        (Connection::guarded(guard), pass(Seat::Surplus { _token: token }))
+        let login_time = settings.authentication_timeout.min(SURPLUS_TIME);
+        (Connection::guarded(guard), Pass { login_time, ..pass(Seat::Surplus { _token: token }) })
     }
 
     /// Keeps the connections within the open files of the process.

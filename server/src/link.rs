@@ -11,7 +11,7 @@ use engine_postgres::{Canceller, Connection, Effect, Patience, Response};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::gate::Pass;
+use crate::gate::{Pass, Seat};
 use crate::hub::Hub;
 use crate::observe;
 use crate::runtime::{Origin, Socket, Task};
@@ -221,8 +221,9 @@ impl Link {
     }
 
     /// TLS has a last message, without which some clients report an error.
+    /// And a socket that is closed unread is reset, which would hide its refusal.
     async fn hang_up(&mut self) {
-        if self.pass.as_ref().is_some_and(|pass| pass.tls.is_some()) {
+        if self.pass.as_ref().is_some_and(|pass| pass.tls.is_some() || matches!(pass.seat, Seat::Missing)) {
             // The client may be gone.
             self.hub.runtime.timeout(GRACE, self.client.socket.shutdown()).await;
         }

@@ -13,10 +13,10 @@ use crate::support::{Served, orrery};
 async fn idle_clients_leave_the_node_its_files() {
     let place = tempfile::tempdir().unwrap();
     let mut shell = Command::new("sh");
-    shell.args(["-c", r#"ulimit -n 80 && exec "$0" "$@""#]).arg(orrery().get_program()).stderr(Stdio::null());
+    shell.args(["-c", r#"ulimit -n 96 && exec "$0" "$@""#]).arg(orrery().get_program()).stderr(Stdio::null());
     let server = Served::start_with(&mut shell, place.path());
     let client = connect(&server, "user=orrery").await.unwrap();
-    let _idle: Vec<_> = (0..80).map(|_| TcpStream::connect(("127.0.0.1", server.port)).unwrap()).collect();
+    let _idle: Vec<_> = (0..96).map(|_| TcpStream::connect(("127.0.0.1", server.port)).unwrap()).collect();
     let mut refusal = Vec::new();
     TcpStream::connect(("127.0.0.1", server.port)).unwrap().read_to_end(&mut refusal).unwrap();
     assert!(String::from_utf8_lossy(&refusal).contains("53300"));

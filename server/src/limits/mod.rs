@@ -11,7 +11,8 @@ use engine::storage::Engine;
 use crate::settings::Settings;
 
 /// For the standard streams, the executors, the listeners, the logs, the store, and a connection to each peer.
-const OWN_FILES: usize = 48;
+/// A node of five has 34 open at rest.
+const OWN_FILES: usize = 64;
 
 /// How many connections of each kind can be open at once.
 #[derive(Clone, Copy, Debug)]
