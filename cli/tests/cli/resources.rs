@@ -20,7 +20,8 @@ async fn idle_clients_leave_the_node_its_files() {
     let mut refusal = Vec::new();
     TcpStream::connect(("127.0.0.1", server.port)).unwrap().read_to_end(&mut refusal).unwrap();
     assert!(String::from_utf8_lossy(&refusal).contains("53300"));
-    let groups = "SET work_mem = '64kB'; SELECT count(*) FROM (SELECT DISTINCT md5(g::text) FROM generate_series(1, 5000) g) d";
+    let groups =
+        "SET work_mem = '64kB'; SELECT count(*) FROM (SELECT DISTINCT md5(g::text) FROM generate_series(1, 5000) g) d";
     client.batch_execute(groups).await.unwrap();
     client.batch_execute("CREATE TABLE t (n int); CHECKPOINT").await.unwrap();
 }

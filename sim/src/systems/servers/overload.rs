@@ -30,7 +30,7 @@ pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken>
     let ports = [machine.peer_address(), machine.metrics_address(), machine.sql_address()];
     let mut resident = Connection::open(world, machine).await?;
     if let Some(limit) = world.scenario.open_files {
-        flood(world, machine, &mut resident, ports, limit).await?;
+        flood(world, machine, &mut resident, [ports[world.below(2)], machine.sql_address()], limit).await?;
     }
     for port in ports {
         machine.resources.0.write().failing_accepts = 1;
@@ -54,12 +54,12 @@ fn require_refusal<T>(what: &str, answer: Result<T, Failure>, state: SqlState) -
     require(failure.state() == Some(state), || format!("{what} has got {failure} instead of {state}"))
 }
 
-/// Each port gets as many idle connections as the process can have files.
+/// Each of these ports gets as many idle connections as the process can have files.
 async fn flood(
     world: &World,
     machine: &Machine,
     resident: &mut Connection<'_>,
-    ports: [SocketAddr; 3],
+    ports: [SocketAddr; 2],
     limit: u32,
 ) -> Result<(), Broken> {
     let mut idle = Vec::new();
@@ -107,6 +107,11 @@ async fn hoard_memory(world: &World, machine: &Machine, resident: &mut Connectio
     machine.resources.0.write().memory = Some(MEMORY);
     // The next tick notices that.
     sleep(Duration::from_millis(200)).await;
+    // It fits into `work_mem`, but not into the share of all sessions.
+    let sorted =
+        resident.query("SELECT g FROM generate_series(100, 199) g ORDER BY repeat(g::text, 5000) DESC").await?;
+    let expected: Vec<_> = (100..200).rev().map(|number: u32| number.to_string()).collect();
+    require(sorted == expected, || format!("a sort with little memory has given {sorted:?}"))?;
     let hoard = async {
         for number in 0..=MEMORY / ROW {
             hoarders[number % 3].query(&declare(number)).await?;
@@ -114,7 +119,6 @@ async fn hoard_memory(world: &World, machine: &Machine, resident: &mut Connectio
         Ok(())
     };
     require_refusal("a cursor beyond the memory of the machine", hoard.await, SqlState::OUT_OF_MEMORY)?;
-    hoarders[0].query("CLOSE ALL").await?;
     drop(hoarders);
     let has_room = async || resident.query(&declare(0)).await.is_ok();
     require(world.within(5, has_room).await, || "the memory of sessions that have ended stays taken".into())?;

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::hardware::disk::SimDisk;
 
 /// What a real process has open besides: its standard streams, executors, listeners and locks.
-const FIXED_FILES: usize = 20;
+const FIXED_FILES: usize = 28;
 
 /// Clones share the state.
 #[derive(Clone, Default)]

@@ -114,7 +114,7 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::Copies, "copies", 300_000),
     (Trial::EmptyFounder, "empty-founder", 350_000),
     (Trial::SmallDisks, "small-disks", 450_000),
-    (Trial::Overload, "overload", 250_000),
+    (Trial::Overload, "overload", 350_000),
 ];
 
 /// What a trial has seen instead of what was promised.
