@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use crate::nodes::{Node, copy_directory, eventually, fails, serve, succeeds, three};
 use crate::support::{Served, orrery};
@@ -63,6 +64,24 @@ fn a_refused_copy_stays_out_while_its_original_is_down() {
     ends_with(serve(&copy, None), "is a copy");
     drop((first, second));
     ends_with(serve(&copy, None), "is a copy");
+}
+
+#[test]
+fn a_moved_node_outlives_a_start_of_its_old_directory() {
+    let place = tempfile::tempdir().unwrap();
+    let first = Node::start(&place.path().join("first"), None);
+    let mut old = Node::start(&place.path().join("old"), Some(&first));
+    let data = place.path().join("moved");
+    old.served.kill();
+    copy_directory(&old.data, &data);
+    let moved = Node::start(&data, Some(&old));
+    eventually(|| moved.status().is_ready);
+    // Without its peer, the moved node dials its `--join` five times a second.
+    drop(first);
+    let _old = Served { process: serve_at(&old.data, &old.peers).stdout(Stdio::null()).spawn().unwrap(), port: 0 };
+    eventually(|| orrery().args(["status", &old.peers]).output().is_ok_and(|output| !output.stdout.is_empty()));
+    std::thread::sleep(Duration::from_millis(600));
+    assert_eq!(moved.status().id, 2);
 }
 
 #[test]

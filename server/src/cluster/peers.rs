@@ -156,7 +156,8 @@ impl<D: Disk> Cluster<D> {
             return self.note_stranger(hello);
         }
         let is_rival = peer == self.id && start != self.membership.starts.last();
-        if is_rival && dialled == Some(self.known_address()) {
+        // Unless a peer prefers the rival, that may run on the directory which this node left behind when it moved.
+        if is_rival && !self.peers.rivals.is_empty() && dialled == Some(self.known_address()) {
             return self.end_for_good(Doubt::Copy { by: peer });
         }
         // A node can be among the addresses that it joins.
