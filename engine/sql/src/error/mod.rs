@@ -120,8 +120,9 @@ states! {
     DEPENDENT_OBJECTS = b"2BP01", "dependent_objects_still_exist";
     /// There is no cursor or portal with this name.
     INVALID_CURSOR_NAME = b"34000";
-    /// There is no such schema.
+    /// There is no such database.
     INVALID_CATALOG_NAME = b"3D000", "invalid_catalog_name";
+    /// There is no such schema.
     INVALID_SCHEMA_NAME = b"3F000", "invalid_schema_name";
     INVALID_GRANT = b"0LP01";
     DUPLICATE_SCHEMA = b"42P06", "duplicate_schema";
@@ -187,8 +188,9 @@ states! {
     WINDOWING_ERROR = b"42P20", "windowing_error";
     /// The definition of a table or view contradicts itself.
     INVALID_TABLE_DEFINITION = b"42P16", "invalid_table_definition";
-    /// The disk is full.
+    /// The server lacks a resource, such as files or threads.
     INSUFFICIENT_RESOURCES = b"53000";
+    /// The disk is full.
     DISK_FULL = b"53100", "disk_full";
     /// The statement exceeds its memory limit.
     OUT_OF_MEMORY = b"53200", "out_of_memory";
