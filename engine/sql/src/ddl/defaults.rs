@@ -49,6 +49,7 @@ impl Change<'_> {
             return self.session().require_superuser("a default for all roles").map(|()| EVERYBODY);
         };
         let role = self.role(name)?;
+        role.check_not_predefined()?;
         if role.is_dropped {
             return fail(SqlState::UNDEFINED_OBJECT, format!("the role {:?} has been dropped", role.name));
         }
