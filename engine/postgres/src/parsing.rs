@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use engine::sql::memory::Reservation;
-use engine::sql::parse_until;
+use engine::sql::{length_of_code, parse_until};
 use engine_base::latch::Latch;
 
 use crate::cancel::Canceller;
@@ -63,7 +63,9 @@ impl Port {
         if text.len() <= MAX_PARSED_BYTES {
             return Ok(Reservation::default());
         }
-        Ok(self.mailbox().memory.keep(size_of_tree(text))?)
+        // The quick estimate takes comments and some kinds of strings for code. So only the lexer's count refuses a text.
+        let memory = self.mailbox().memory.clone();
+        Ok(memory.keep(size_of_tree(text)).or_else(|_| memory.keep(TREE_RATIO * length_of_code(text)))?)
     }
 
     /// Parses a text, at once or apart.
@@ -101,6 +103,7 @@ impl Port {
 mod tests {
     use bytes::{BufMut, BytesMut};
     use engine::database::{Database, DatabaseOptions};
+    use engine::sql::memory::MemoryBudget;
     use engine::storage::Memory;
 
     use super::*;
@@ -140,6 +143,17 @@ mod tests {
                 other => panic!("{other:?}"),
             }
         }
+    }
+
+    #[test]
+    fn strings_and_comments_need_no_memory_for_a_tree() {
+        let port = Port::default();
+        port.mailbox().memory = MemoryBudget::new(1 << 20);
+        let fits = |sql: &str| port.reserve_tree(&sql.replace('#', &",1".repeat(20_000))).is_ok();
+        for sql in ["SELECT '#'", "SELECT $$#$$", r"SELECT E'it\'s#'", "SELECT /* it's */ '#'", "SELECT 1 -- #"] {
+            assert!(fits(sql), "{sql}");
+        }
+        assert!(!fits("SELECT 1 IN (0#)"));
     }
 
     #[test]

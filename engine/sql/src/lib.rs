@@ -136,7 +136,7 @@ pub use syntax::client;
 #[doc(hidden)]
 pub use syntax::interrupt::parse_until;
 #[doc(hidden)]
-pub use syntax::normal::{Category, normalized, query_id};
+pub use syntax::normal::{Category, length_of_code, normalized, query_id};
 pub use syntax::parsed::ParsedStatements;
 pub use syntax::redact::redact_passwords;
 pub use syntax::{Limits, parse, parse_all, parse_all_within, parse_within};

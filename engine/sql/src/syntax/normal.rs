@@ -130,6 +130,20 @@ fn precedes_operand(token: &Token<'_>) -> bool {
     }
 }
 
+/// The bytes of the longest statement of a text, without spaces, comments and the contents of strings.
+pub fn length_of_code(sql: &str) -> usize {
+    let (mut longest, mut length) = (0, 0);
+    for token in Lexer::new(sql) {
+        length = match token.kind {
+            _ if token.is_end() => 0,
+            TokenKind::String | TokenKind::Bits | TokenKind::Unterminated => length + 1,
+            _ => length + token.text.len(),
+        };
+        longest = longest.max(length);
+    }
+    longest
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
