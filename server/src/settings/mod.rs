@@ -122,9 +122,9 @@ settings! {
     /// The directory of a Unix socket for clients.
     unix_socket_directory: Option<PathBuf> = None, Optional(Path), Fixed;
     /// A directory with ca.crt, node.crt and node.key. It turns on TLS for clients, and mutual TLS for peers.
-    certificates: Option<PathBuf> = None, Deliberate(Path), Fixed;
+    certificates: Option<PathBuf> = None, Optional(Path), Fixed;
     /// A file with the password that the superuser gets at the start, unless it has one.
-    initial_password_file: Option<PathBuf> = None, Deliberate(Path), Fixed;
+    initial_password_file: Option<PathBuf> = None, Optional(Path), Fixed;
     /// A file with the key that encrypts the directory. Only a new directory can become encrypted.
     key_file: Option<PathBuf> = None, Deliberate(Path), Fixed;
     /// Whether clients on TCP must use TLS.

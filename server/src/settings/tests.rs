@@ -122,8 +122,8 @@ fn a_mistake_has_its_place_and_a_remedy() {
 }
 
 #[test]
-fn an_empty_path_turns_no_protection_off() {
-    for name in ["key_file", "audit_log", "certificates", "initial_password_file"] {
+fn an_empty_path_turns_neither_encryption_nor_the_audit_off() {
+    for name in ["key_file", "audit_log"] {
         let variable = format!("ORRERY_{}", name.to_uppercase());
         for error in [refusal("", &[(variable.as_str(), "")]), refusal(&format!("{name} = ''"), &[])] {
             assert!(error.ends_with(&format!(r#"{name} cannot be ""; it must be a path; or off"#)), "{error}");
