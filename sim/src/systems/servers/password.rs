@@ -21,7 +21,7 @@ impl Listener for ControlSocket {
 }
 
 fn control_address(machine: &Machine) -> SocketAddr {
-    (machine.peer_address().ip(), 6_000).into()
+    (machine.peer_address().ip(), 6_001).into()
 }
 
 /// `None` in a run that does not use it.
