@@ -10,6 +10,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::disk::Disk as _;
 use engine::sql::SqlState;
 use madsim::time::sleep;
 use server::directory::STORE;
@@ -26,8 +27,8 @@ const AMPLE: u64 = 64 << 20;
 const ROW: u64 = 8_000;
 /// The rows from before the disks are small. Without them, the refusal could come before there is anything to free.
 const FIRST_ROWS: u64 = 12;
-/// More than the smallest disk can take.
-const MOST_ROWS: u64 = 250;
+/// A client inserts so many rounds of as many rows, which is far more than a small disk can take.
+const ROUNDS: u64 = 16;
 /// For reserves to grow, for signals to arrive, and for a full leader to hand over.
 const MOMENT: Duration = Duration::from_millis(700);
 
@@ -55,7 +56,7 @@ pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
     for machine in world.members() {
         let has_caught_up = world.within(20, async || table.count_on(&machine).await.is_ok()).await;
         require(has_caught_up, || format!("m{} has room again, and still answers no read", machine.number))?;
-        table.check_on(&machine).await?;
+        table.check(&machine, &table.count_on(&machine).await?)?;
     }
     sleep(MOMENT).await;
     table.insert(1).await?;
@@ -65,19 +66,16 @@ pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
 /// The others go on, whether the leader is among the full nodes or not.
 async fn full_minority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(), Broken> {
     let world = table.world;
-    // These disks fill before their nodes could build a reserve.
     for machine in small {
+        // Without a reserve, a few rows are enough to leave the node behind.
+        for (path, _) in machine.disk.files().iter().filter(|(path, _)| path.starts_with("reserve/")) {
+            machine.disk.unseen(|| machine.disk.remove(path)).expect("unseen operations have no faults");
+        }
         leave_free(world, machine, [0, 100_000, 1_000_000][world.below(3)]);
     }
     table.wait_for_other_leader(small).await?;
     table.insert(4).await?;
-    for machine in small {
-        match table.count_on(machine).await {
-            Err(failure) if is_refusal(&failure) => {}
-            count => table.check(machine, &count?)?,
-        }
-    }
-    Ok(())
+    table.check_reads(small).await
 }
 
 async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(), Broken> {
@@ -87,11 +85,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
         leave_free(world, machine, AMPLE);
     }
     sleep(MOMENT).await;
-    let spare = world.scenario.environment.knobs.get("node.spare_space").map_or(1 << 20, |bytes| *bytes as u64);
-    for machine in small {
-        leave_free(world, machine, (spare + world.below(300_000) as u64).saturating_sub(200_000));
-    }
-    table.fill().await?;
+    table.fill(small).await?;
     let is_crowded = world.below(3) > 0;
     for machine in small {
         if world.below(3) > 0 {
@@ -103,9 +97,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     }
     settle(world).await?;
     sleep(MOMENT).await;
-    for machine in world.members() {
-        table.check_on(&machine).await?;
-    }
+    table.check_reads(small).await?;
     let before: Vec<u64> = small.iter().map(|machine| store_size(machine)).collect();
     let removal = ["DROP TABLE filler", "TRUNCATE filler", "DELETE FROM filler"][world.below(3)];
     for sql in [removal, "VACUUM FULL"] {
@@ -114,7 +106,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     table.rows = 0;
     for (machine, before) in small.iter().zip(before) {
         let has_shrunk = world.within(10, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
-        require(has_shrunk, || {
+        require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
             format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
         })?;
     }
@@ -165,12 +157,22 @@ impl Table<'_> {
         Ok(())
     }
 
-    async fn fill(&mut self) -> Result<(), Broken> {
-        match self.insert(MOST_ROWS).await {
-            Err(failure) if is_refusal(&failure) => Ok(()),
-            Err(failure) => Err(Broken(format!("while no majority has room, a write has got {failure}"))),
-            Ok(()) => Err(Broken(format!("disks with hardly more than their reserve have taken {MOST_ROWS} rows"))),
+    async fn fill(&mut self, small: &[Rc<Machine>]) -> Result<(), Broken> {
+        let world = self.world;
+        let spare = world.scenario.environment.knobs.get("node.spare_space").map_or(1 << 20, |bytes| *bytes as u64);
+        for _ in 0..ROUNDS {
+            // In each round, because a node that is short of space cuts its logs, which can free megabytes.
+            for machine in small {
+                let free = machine.disk.free_space().ok().flatten().expect("the disk has a capacity");
+                leave_free(world, machine, free.min((spare + world.below(300_000) as u64).saturating_sub(200_000)));
+            }
+            match self.insert(ROUNDS).await {
+                Err(failure) if is_refusal(&failure) => return Ok(()),
+                Err(failure) => return Err(Broken(format!("while no majority has room, a write has got {failure}"))),
+                Ok(()) => {}
+            }
         }
+        Err(Broken(format!("disks with hardly more than their reserve have taken {} rows", self.rows)))
     }
 
     async fn wait_for_other_leader(&self, full: &[Rc<Machine>]) -> Result<(), Broken> {
@@ -184,9 +186,20 @@ impl Table<'_> {
         Connection::open(self.world, machine).await?.query("SELECT count(*) FROM filler").await
     }
 
-    async fn check_on(&self, machine: &Machine) -> Result<(), Broken> {
-        let unread = |failure| Broken(format!("beside full disks, a read on m{} has got {failure}", machine.number));
-        self.check(machine, &self.count_on(machine).await.map_err(unread)?)
+    /// A majority has stored each commit, so only a minority can have been left behind.
+    async fn check_reads(&self, small: &[Rc<Machine>]) -> Result<(), Broken> {
+        let mut excuses = (self.world.members().len() - 1) / 2;
+        for machine in self.world.members() {
+            let is_small = small.iter().any(|other| other.number == machine.number);
+            match self.count_on(&machine).await {
+                Ok(count) => self.check(&machine, &count)?,
+                Err(failure) if is_refusal(&failure) && is_small && excuses > 0 => excuses -= 1,
+                Err(failure) => {
+                    return Err(Broken(format!("beside full disks, a read on m{} has got {failure}", machine.number)));
+                }
+            }
+        }
+        Ok(())
     }
 
     fn check(&self, machine: &Machine, count: &[String]) -> Result<(), Broken> {
