@@ -59,11 +59,11 @@ impl Validity {
         let (harm, remedy) = ("whoever verifies it cannot connect", "renew it, and send SIGHUP");
         match stage {
             Stage::Early => {
-                tracing::error!("the certificate {file} is not valid before {from}, so {harm}: check the clock")
+                tracing::error!("the certificate {file} is not valid before {from}, so {harm}: check the clock");
             }
             Stage::Valid => tracing::info!("the certificate {file} expires at {until}"),
             Stage::Expiring { days_left } => {
-                tracing::warn!(days_left, "the certificate {file} expires at {until}: {remedy}")
+                tracing::warn!(days_left, "the certificate {file} expires at {until}: {remedy}");
             }
             Stage::Expired { days_ago } => {
                 tracing::error!(days_ago, "the certificate {file} has expired at {until}, so {harm}: {remedy}");

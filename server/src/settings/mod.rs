@@ -175,7 +175,7 @@ settings! {
     memtable_size: usize = 16 << 20, Size(64 << 10, 1 << 30), Restart;
     /// How an LSM tree merges its tables. With tiered, writes cost less, and reads and space cost more.
     compaction: Compaction = Compaction::Leveled, COMPACTIONS, Restart;
-    /// The percentage of garbage at which BitCask or an LSM tree rewrites all its data. Without it, 50 and two thirds.
+    /// The percentage of garbage at which the engine bitcask or lsm rewrites all its data. Without it, 50 and two thirds.
     compaction_threshold: Option<usize> = None, Optional(Count(10, 95)), Restart;
     /// How new data is compressed, in a tree, the Raft log and snapshots. With auto, only an LSM tree compresses.
     compression: Option<Compression> = None, COMPRESSIONS, Restart;

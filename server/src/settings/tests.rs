@@ -125,7 +125,7 @@ fn a_mistake_has_its_place_and_a_remedy() {
 fn an_empty_path_turns_neither_encryption_nor_the_audit_off() {
     for name in ["key_file", "audit_log"] {
         let variable = format!("ORRERY_{}", name.to_uppercase());
-        for error in [refusal("", &[(variable.as_str(), "")]), refusal(&format!("{name} = ''"), &[])] {
+        for error in [refusal("", &[(variable.as_str(), "")]), refusal(format!("{name} = ''"), &[])] {
             assert!(error.ends_with(&format!(r#"{name} cannot be ""; it must be a path; or off"#)), "{error}");
         }
     }
