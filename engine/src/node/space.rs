@@ -134,7 +134,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
     pub(super) fn hold_reserve(&self) -> Result<(), Error> {
         let Some(room) = self.gateway.space.measured.filter(|room| room.reserve > 0) else { return Ok(()) };
         if let Some(usage) = &self.gateway.space.temporary {
-            usage.lends_reserve.store(room.is_full(), Relaxed);
+            let is_nearly_full = room.free < room.reserve + 2 * room.reserve.min(LARGEST_COPY);
+            usage.lends_reserve.store(is_nearly_full, Relaxed);
         }
         let most = (AMPLE_SPACE.saturating_sub(room.free) / 8).clamp(1, LARGEST_COPY);
         Ok(self.disk.hold_reserve(room.reserve.min(most))?)

@@ -7,7 +7,7 @@
 //! would be free without them, after the space that commits need. With 10 GiB free, for example, they can grow to 5
 //! GiB. A write beyond that fails its statement, whose files are then removed.
 //!
-//! On a full node, which takes no ordinary commits anyway, they may borrow its [reserve](super::room). A large DELETE needs that.
+//! On a disk that is nearly full, they may borrow most of the node's [reserve](super::room). A large DELETE needs that.
 //!
 //! The files are never synced. They keep their names while they are in use, so that an operator sees what takes the
 //! space. [`TemporaryFiles::open`] removes those that a crash has left.
