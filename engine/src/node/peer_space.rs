@@ -112,7 +112,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             Some((_, leader, known)) if known == members => *leader = self.raft.leader(),
             view => *view = Some((self.config.id, self.raft.leader(), members.clone())),
         }
-        if is_full && self.raft.role() == Role::Leader && self.others_have_room(Demand::ORDINARY) {
+        if self.raft.role() == Role::Leader {
             self.hand_over_for_space();
         }
         if self.is_stranded() {
@@ -133,10 +133,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     fn hand_over_for_space(&mut self) {
+        let Some(room) = self.gateway.space.measured else { return };
+        let is_held_up = |demand: &Demand| !room.fits(*demand) && self.others_have_room(*demand);
+        let Some(demand) = [Demand::BATCH, Demand::ORDINARY].into_iter().find(is_held_up) else { return };
         let fit = self.peer_states().filter(|(id, state)| {
             *state == ReplicaState::Sound
                 && self.raft.members().voters.contains(id)
-                && self.gateway.space.peers.has_room(*id, Demand::ORDINARY)
+                && self.gateway.space.peers.has_room(*id, demand)
         });
         let successor = fit.map(|(id, _)| id).max_by_key(|id| self.raft.replicated_on(*id));
         if successor.is_some() {

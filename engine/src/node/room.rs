@@ -54,6 +54,9 @@ impl Demand {
     /// A disk without room for this counts as full.
     pub const ORDINARY: Self = Self { effect: Effect::Adds, keys: 8, bytes: 32 << 10 };
 
+    /// A leader without room for this makes way for a node that has it.
+    pub const BATCH: Self = Self { effect: Effect::Adds, keys: 256, bytes: 256 << 10 };
+
     /// The space to log and apply the command.
     pub fn at(self, cost: Cost) -> u64 {
         self.bytes as u64 + cost.of(self.keys, self.bytes)
