@@ -27,6 +27,9 @@ knob! {
     RESERVE = "mvcc.spill_reserve", 64 << 20, at least 0
 }
 
+/// What a transaction that adds nothing leaves free instead.
+const RESERVE_AFTER_REMOVALS: u64 = 512 << 10;
+
 #[derive(Default)]
 pub(super) struct Spills {
     next: SpillId,
@@ -126,7 +129,7 @@ impl<S: Storage> Store<S> {
         spilling.discards = 0;
         let (id, is_first) = (txn.spill_id().unwrap_or(self.spills.next), spilling.rest.is_none());
         if is_first {
-            self.check_room()?;
+            self.check_room_for(txn, id)?;
             self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
             self.remove_orphans(txn)?;
         }
@@ -170,10 +173,27 @@ impl<S: Storage> Store<S> {
         self.spills.free = bytes;
     }
 
+    /// A transaction that adds nothing may use the reserve, or no large DELETE could empty a full disk.
+    fn check_room_for(&self, txn: &Txn, id: SpillId) -> Result<(), storage::Error> {
+        match self.check_room() {
+            Err(error) if error.is_full() && txn.added_bytes() == 0 => {
+                let pairs = txn.spill_batch(id).operations;
+                let bytes = pairs.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len)).sum();
+                // The keys are neighbours, and are written twice: now, and to discard them.
+                self.require_room(2 * self.storage.cost().of(1, bytes) + RESERVE_AFTER_REMOVALS)
+            }
+            result => result,
+        }
+    }
+
     fn check_room(&self) -> Result<(), storage::Error> {
         // With enough free pages, only the log grows. So the pages of a transaction that has filled the disk can be used.
         let reserve = RESERVE.get() as u64;
         let needed = if self.storage.status().garbage_disk_size() < reserve { reserve } else { reserve / 4 };
+        self.require_room(needed)
+    }
+
+    fn require_room(&self, needed: u64) -> Result<(), storage::Error> {
         match self.storage.room_to_spill()?.or(self.spills.free) {
             Some(room) if room < needed => {
                 Err(disk::Error::new("write a large transaction to", "data", ErrorKind::NoSpace).into())
