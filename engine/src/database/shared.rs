@@ -337,6 +337,8 @@ impl<S: Storage> Shared<S> {
     fn commit_time(&self, store: &Store<S>, committing: &mut Committing) -> Option<Time> {
         let (now, reached) = (self.now()?, self.reached_time(store));
         committing.next_era = store.era().successor(reached, now);
+        // The time is a key too. Uncounted, it would keep commits of one row from ever writing half of all keys.
+        committing.written += 1;
         Some(store.era().store_time(now).max(reached))
     }
 
