@@ -31,6 +31,7 @@ fn vacuum_full_shrinks_the_files_once_nobody_reads_the_past() {
     for engine in [Engine::BTree, Engine::BitCask, Engine::Lsm] {
         let disk = MemDisk::new();
         let database = open(&disk, engine, 100);
+        database.renew_statistics(None);
         let (mut session, mut reader) = (database.session(), database.session());
         session.execute(LOAD).unwrap();
         let past = format!("AS OF SYSTEM TIME {}", database.position());
