@@ -201,7 +201,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         if let Some(install) = &mut state.install
             && !self.disk.is_behind()
-            && !install.step(&mut self.machine)?
+            && !install.step(&mut self.machine, self.gateway.space.measured.filter(|room| room.reserve > 0))?
         {
             state.install = None;
             if self.machine.applied() == self.raft.base_index() {

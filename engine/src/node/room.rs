@@ -83,6 +83,12 @@ impl Room {
         self.shortage(demand) == 0
     }
 
+    /// How many keys one batch may remove. A B+ tree logs what it removes, and can free its log only between batches.
+    pub fn removable_keys(self, status: &Status) -> usize {
+        let per_key = self.cost.of(1, (status.size / status.keys.max(1)) as usize);
+        (self.free / 2 / per_key.max(1)).max(1) as usize
+    }
+
     pub fn is_full(self) -> bool {
         !self.fits(Demand::ORDINARY)
     }

@@ -1,5 +1,6 @@
 //! Replaces the content of a store by a downloaded snapshot, in steps of bounded size.
 
+use super::super::room::Room;
 use super::super::{Error, Machine};
 use super::{FILE, FORMAT, RATE, digest, packing};
 use crate::disk::{self, Disk, ErrorKind, File as _};
@@ -25,9 +26,10 @@ impl<D: Disk> Install<D> {
 
     /// Returns whether there is more to do. In the end the store is at the snapshot's index, unless the file is damaged or of
     /// another snapshot.
-    pub fn step<S: Storage>(&mut self, machine: &mut Machine<S>) -> Result<bool, Error> {
+    pub fn step<S: Storage>(&mut self, machine: &mut Machine<S>, room: Option<Room>) -> Result<bool, Error> {
         if !self.is_cleared {
-            self.is_cleared = machine.replace(|store| store.clear_part(RATE.get() / 64))?;
+            let keys = room.map_or(usize::MAX, |room| room.removable_keys(&machine.store().storage().status()));
+            self.is_cleared = machine.replace(|store| store.clear_part(keys.min(RATE.get() / 64)))?;
             return Ok(true);
         }
         // The work of a turn grows with the bytes that the store gets, however few the file has.
