@@ -88,6 +88,8 @@ pub struct Machine {
     pub(super) resources: Resources,
     /// Whether a fault has ever filled its disk.
     pub(super) was_full: Cell<bool>,
+    /// Whether its store had parts of an undecided commit after its last turn.
+    pub(super) has_open_stage: Cell<bool>,
     pub(super) power_losses: Cell<u32>,
     pub(super) inspection: RefCell<Inspection>,
     /// For keys and nonces.
@@ -301,6 +303,7 @@ impl World {
             jobs_held: Hold::default(),
             resources: Resources::default(),
             was_full: Cell::new(false),
+            has_open_stage: Cell::new(false),
             power_losses: Cell::new(0),
             inspection: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),

@@ -129,6 +129,7 @@ impl Observer<Files> for ProcessObserver {
             self.world.has_collected.set(node.machine().store().watermark() > 0);
         }
         self.machine.health.note_turn(node.raft());
+        self.machine.has_open_stage.set(node.machine().store().oldest_staged().is_some());
         let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
         self.judge(inspected);
         if self.machine.join.dies_in_turn(node.raft()) {

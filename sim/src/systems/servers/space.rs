@@ -82,6 +82,9 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     let world = table.world;
     table.insert(FIRST_ROWS).await?;
     for machine in small {
+        // Until a checkpoint, the rows may be only in the Raft log, and their removal would free nothing in the store.
+        table.count_on(machine).await?;
+        Connection::open(world, machine).await?.query("CHECKPOINT").await?;
         leave_free(world, machine, AMPLE);
     }
     sleep(MOMENT).await;
@@ -98,6 +101,9 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     settle(world).await?;
     sleep(MOMENT).await;
     table.check_reads(small).await?;
+    // A refused commit may have sent some parts, and a kill can lose its abort. Until the leader gives up on it, VACUUM spares it.
+    let is_abandoned = world.within(60, async || !table.gateway.has_open_stage.get()).await;
+    require(is_abandoned, || "on a full disk, the stage of a refused commit stays open".into())?;
     let before: Vec<u64> = small.iter().map(|machine| store_size(machine)).collect();
     let removal = ["DROP TABLE filler", "TRUNCATE filler", "DELETE FROM filler"][world.below(3)];
     for sql in [removal, "VACUUM FULL"] {
