@@ -68,6 +68,8 @@ pub(super) struct Comparison {
     next_tick: u64,
     /// The steps that this node has taken in the present pass.
     steps: u64,
+    /// Whether a peer has returned during the present pass, and so may have missed some of its slices.
+    is_pass_incomplete: bool,
     /// The key up to which all slices of the present pass have agreed.
     agreed_up_to: Option<Vec<u8>>,
     /// The position of the last round of the last pass in which all slices have agreed.
@@ -108,6 +110,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Shortens the pause, because a peer may have returned with other data.
     pub(super) fn compare_soon(&mut self) {
+        self.comparison.is_pass_incomplete = self.comparison.round.is_some() || self.comparison.next_after.is_some();
         self.comparison.next_tick =
             self.comparison.next_tick.min(self.gateway.now + self.election_timeouts(SHORT_PAUSE));
     }
@@ -203,6 +206,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         if own.last_key.is_none() {
             let pause = PAUSE_PER_STEP * std::mem::take(&mut self.comparison.steps);
+            let pause = if std::mem::take(&mut self.comparison.is_pass_incomplete) { 0 } else { pause };
             self.comparison.next_tick = self.gateway.now + pause.max(self.election_timeouts(PAUSE));
         }
         self.comparison.next_after = own.last_key;
