@@ -330,6 +330,8 @@ async fn oversized(world: &World, machine: &Machine) -> Result<(), Broken> {
 }
 
 async fn expiry(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+    // The stage of a gateway that has crashed holds the horizon until the leader abandons it.
+    world.judge_at_rest().await?;
     let update = "UPDATE trials SET v = '' WHERE k = 0";
     let (mut leaving, mut staying) = (Connection::open(world, machine).await?, Connection::open(world, machine).await?);
     leaving.query(update).await?;
