@@ -4,30 +4,8 @@
 #   fetch VERSION   installs a release, so that its programs are in $prefix/bin
 #   play SEED       plays this seed and perhaps the next ones, and prints a line for each: `pass`, or how it has failed
 
-prefix=''
-
-die() {
-  echo "error: $*" >&2
-  exit 2
-}
-
-need() { command -v "$1" >/dev/null || die "cannot find $1: install it, and add its directory to PATH"; }
-
-# from_conda PACKAGE VERSION
-from_conda() {
-  need micromamba
-  micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "$1=$2"
-}
-
-# from_debian PACKAGE VERSION. It only unpacks the package, so it needs no root and starts no service.
-from_debian() (
-  need apt-get
-  mkdir -p "$prefix"
-  cd "$prefix" || exit
-  apt-get download "$1=$2-*" || die "$1 $2 needs the package lists of Debian 12"
-  dpkg-deb --extract ./*.deb .
-  ln -s usr/bin bin
-)
+# shellcheck source=tools/programs/install.sh
+. "${root:?}/tools/programs/install.sh"
 
 # Of these releases, conda-forge lacks one.
 fetch_etcd() { if [[ $1 = 3.4.23 ]]; then from_debian etcd-server "$1"; else from_conda etcd "$1"; fi; }
