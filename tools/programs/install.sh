@@ -42,7 +42,7 @@ from_debian() (
   need apt-get
   mkdir -p "$prefix"
   cd "$prefix" || exit
-  apt-get download -qq "$1=$2[-.]*" "${@:3}" || die "$1 $2 needs the package lists of Debian 12"
+  apt-get download -qq "$1=$2*" "${@:3}" || die "$1 $2 is not in the package lists: this needs Debian 12, and apt-get update"
   for package in ./*.deb; do dpkg-deb --extract "$package" .; done
   ln -s usr/bin bin
 )
@@ -64,7 +64,8 @@ from_debian_13() {
 # from_pypi PACKAGE VERSION, into $prefix/python.
 from_pypi() {
   need python3
-  python3 -m pip install --quiet --disable-pip-version-check --only-binary :all: --target "$prefix/python" "$1==$2"
+  python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --only-binary :all: \
+    --target "$prefix/python" "$1==$2"
 }
 
 # from_npm PACKAGE VERSION, into $prefix/node_modules.
