@@ -7,6 +7,7 @@
 mod cluster;
 mod crash;
 mod exec;
+mod mistakes;
 mod sweep;
 
 use std::path::{Path, PathBuf};
