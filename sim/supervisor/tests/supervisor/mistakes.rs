@@ -56,17 +56,21 @@ impl Program {
 
     fn search(&self, twin: &str, options: &str, seed: u64, trials: u64) -> Result<Search, String> {
         let command = match self.kind {
-            Kind::Durability => format!("crash --data db --check 'exec ./program {twin} check' --seed {seed} --images {trials}"),
+            Kind::Durability => {
+                format!("crash --data db --check 'exec ./program {twin} check' --seed {seed} --images {trials}")
+            }
             Kind::Concurrency => format!("exec --jobs 1 --max-failures 1 --seeds {seed}..{}", seed + trials),
         };
         let line = format!("{command} {options} --json -- ./program {twin}");
         // The shell measures the time, because the children of this process include those of other tests.
         let script = format!("LC_ALL=C TIMEFORMAT='%U %S'; time \"$0\" {line}");
         let supervisor = env::var("SIM_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_sim-supervisor").into());
-        let output = Command::new("bash").args(["-c", &script, &supervisor]).current_dir(&self.folder).output().unwrap();
+        let output =
+            Command::new("bash").args(["-c", &script, &supervisor]).current_dir(&self.folder).output().unwrap();
         let errors = String::from_utf8_lossy(&output.stderr);
         let cpu_seconds = errors.split_whitespace().rev().take(2).map(|time| time.parse::<f64>().unwrap()).sum();
-        let results: Vec<Value> = serde_json::Deserializer::from_slice(&output.stdout).into_iter().map(Result::unwrap).collect();
+        let results: Vec<Value> =
+            serde_json::Deserializer::from_slice(&output.stdout).into_iter().map(Result::unwrap).collect();
         let last = results.last().unwrap_or(&Value::Null);
         let details = format!("sim {line}\n{last}\n{errors}");
         let seeds = results.len() as u64;
@@ -77,7 +81,9 @@ impl Program {
                 (last["report"]["images"].as_u64().unwrap(), kinds.collect())
             }
             (Kind::Concurrency, Some(0)) => (seeds, vec![]),
-            (Kind::Concurrency, Some(1)) if last["ending"]["exited"] == WRONG_RESULT => (seeds, vec!["wrong-result".into()]),
+            (Kind::Concurrency, Some(1)) if last["ending"]["exited"] == WRONG_RESULT => {
+                (seeds, vec!["wrong-result".into()])
+            }
             (Kind::Concurrency, Some(3)) => (seeds, vec!["hang".into()]),
             _ => return Err(format!("UNEXPECTED {}: {details}", output.status)),
         };
