@@ -109,6 +109,9 @@ pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
             };
             (kind, node, format!("gets {error} for {} of its {calls}", percent(ppm)))
         }
+        FaultKind::FailingReads { node, ppm } => {
+            (Kind::DiskErrors, node, format!("gets EIO for {} of its reads", percent(ppm)))
+        }
         FaultKind::ClockJump { node, millis } => (Kind::Clock, node, format!("has its clock moved by {millis:+}ms")),
         FaultKind::ClockDrift { node, ppm } => (Kind::Clock, node, format!("has clocks that drift by {ppm:+} ppm")),
         FaultKind::Starve { node, ppm, longest } => {

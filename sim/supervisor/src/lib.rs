@@ -7,7 +7,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | `kernel` | safe functions around the system calls that need `unsafe` |
-//! | `tree`, `recording` | a directory as data, and the changes that a run has made to it |
+//! | `contents`, `tree`, `recording` | a file and a directory as data, and the changes that a run has made to them |
 //! | `run`, `film` | what a run gets and gives, and the list of its calls |
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
@@ -27,6 +27,7 @@
 
 mod cli;
 pub mod cluster;
+mod contents;
 mod crash;
 mod error;
 mod film;

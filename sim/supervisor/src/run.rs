@@ -45,7 +45,8 @@ pub struct Data<'a> {
     pub injection: Option<Injection>,
 }
 
-/// A fault that hits the next `count` calls of its kind, once the recording has `after` events.
+/// A fault that hits the next `count` calls of its kind, once the recording has `after` events. For a fault of reads,
+/// `after` counts the reads.
 #[derive(Clone, Copy)]
 pub struct Injection {
     pub fault: Fault,

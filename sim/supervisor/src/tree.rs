@@ -2,14 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
-use nix::unistd::{Whence, lseek};
 use serde::{Deserialize, Serialize};
 use sim_hardware::disk::MAX_FILE_LEN;
+
+use crate::contents::Contents;
+use crate::kernel::attributes::{self, Attributes};
+
+/// The extended attributes of a file or a directory count as an entry within it. No real entry can have this name.
+pub const ATTRIBUTES: &str = "\0";
 
 /// By their relative paths. So a directory comes before its entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -22,40 +26,8 @@ pub enum Entry {
     Symlink(PathBuf),
     /// A further name of the file with this earlier path.
     Link(PathBuf),
-}
-
-/// The bytes of a file. Databases preallocate large logs, so the zeros at the end take no memory.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Contents {
-    /// It does not end with a zero, so equal files have equal heads.
-    #[serde(with = "serde_bytes")]
-    pub head: Vec<u8>,
-    pub len: usize,
-}
-
-impl Contents {
-    pub fn new(mut head: Vec<u8>, len: usize) -> Self {
-        for zeros in [&[0; 4096][..], &[0; 64], &[0]] {
-            while head.ends_with(zeros) {
-                head.truncate(head.len() - zeros.len());
-            }
-        }
-        head.shrink_to_fit();
-        Self { head, len }
-    }
-
-    pub fn read(path: &Path) -> io::Result<Self> {
-        let (file, mut end) = (File::open(path)?, 0);
-        loop {
-            match lseek(&file, end, Whence::SeekData) {
-                Err(Errno::ENXIO) => break,
-                data => end = lseek(&file, data?, Whence::SeekHole)?,
-            }
-        }
-        let mut head = vec![0; end as usize];
-        file.read_exact_at(&mut head, 0)?;
-        Ok(Self::new(head, file.metadata()?.len() as usize))
-    }
+    /// See [`ATTRIBUTES`].
+    Attributes(Attributes),
 }
 
 /// The relative paths of all that a directory contains, in order.
@@ -76,8 +48,10 @@ impl Tree {
     /// Leaves out sockets and pipes, which have no contents.
     pub fn read(root: &Path) -> io::Result<Self> {
         let (found, mut entries, mut first_names) = (walk(root)?, BTreeMap::new(), BTreeMap::new());
-        if found.values().map(|metadata| u128::from(metadata.len())).sum::<u128>() > MAX_FILE_LEN.into() {
-            return Err(io::Error::other("it has more than 1 GiB; use a smaller database"));
+        if found.values().map(|metadata| u128::from(metadata.len().min(512 * metadata.blocks()))).sum::<u128>()
+            > MAX_FILE_LEN.into()
+        {
+            return Err(io::Error::other("it has more than 1 GiB of data; use a smaller database"));
         }
         for (path, metadata) in found {
             let entry = if metadata.is_dir() {
@@ -87,7 +61,7 @@ impl Tree {
             } else if metadata.is_file() {
                 let first = first_names.entry((metadata.dev(), metadata.ino())).or_insert_with(|| path.clone());
                 if *first == path {
-                    Entry::File(Contents::read(&root.join(&path))?)
+                    Entry::File(Contents::read(&File::open(root.join(&path))?)?)
                 } else {
                     Entry::Link(first.clone())
                 }
@@ -95,6 +69,14 @@ impl Tree {
                 continue;
             };
             entries.insert(path, entry);
+        }
+        let owners = entries.iter().filter(|(_, entry)| matches!(entry, Entry::Directory | Entry::File(_)));
+        let owners: Vec<_> = owners.map(|(path, _)| path.clone()).chain([PathBuf::new()]).collect();
+        for owner in owners {
+            let attributes = attributes::read(&root.join(&owner))?;
+            if !attributes.is_empty() {
+                entries.insert(owner.join(ATTRIBUTES), Entry::Attributes(attributes));
+            }
         }
         Ok(Self(entries))
     }
@@ -105,10 +87,10 @@ impl Tree {
             let path = root.join(path);
             match entry {
                 Entry::Directory => DirBuilder::new().mode(0o700).create(path),
-                Entry::File(Contents { head, len }) => {
-                    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-                    file.write_all(head).and_then(|()| file.set_len(*len as u64))
+                Entry::File(contents) => {
+                    contents.save(&OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?)
                 }
+                Entry::Attributes(all) => Ok(attributes::write(path.parent().unwrap_or(root), all)?),
                 Entry::Symlink(target) => symlink(target, path),
                 Entry::Link(first) => fs::hard_link(root.join(first), path),
             }

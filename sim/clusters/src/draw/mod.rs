@@ -122,6 +122,10 @@ impl<'a> Draft<'a> {
                 let calls = self.subset(&[DiskCall::Read, DiskCall::Write, DiskCall::Sync, DiskCall::Name]);
                 on(&some, lasting, &|node| FaultKind::SlowDisk { node, calls: calls.clone(), ppm, longest })
             }
+            // Many servers read only while they recover, so this fault lasts.
+            Kind::DiskErrors if self.below(4) == 0 => {
+                on(&one, lasting, &|node| FaultKind::FailingReads { node, ppm: ppm / 4 })
+            }
             Kind::DiskErrors => failing(self.choose(&[DiskFailure::Write, DiskFailure::Sync]), ppm),
             Kind::FullDisk => failing(DiskFailure::Full, MILLION),
             Kind::DroppedPages => self.dropped_pages(one[0], lasting, ppm / 4),

@@ -30,12 +30,13 @@ end means that the database does not start.\n\nExit codes: 0 pass, 1 an image fa
 const CALLS: usize = 12;
 
 /// The power fails in each search, so that name adds no fault.
-pub(super) const FAULTS: [(Option<Fault>, FaultName); 5] = [
+pub(super) const FAULTS: [(Option<Fault>, FaultName); 6] = [
     (None, FaultName::PowerLoss),
     (Some(Fault::Write), FaultName::DiskErrors),
     (Some(Fault::Sync), FaultName::DiskErrors),
     (Some(Fault::Drop), FaultName::DroppedPages),
     (Some(Fault::Full), FaultName::FullDisk),
+    (Some(Fault::Read), FaultName::DiskErrors),
 ];
 
 #[derive(Args)]
@@ -67,7 +68,7 @@ pub(super) struct Options {
     /// When creations, renames and removals become durable
     #[arg(long, value_name = "MODEL", default_value = "ordered")]
     names: Names,
-    /// Let the disk fail before the power does: disk, disk-errors (write, sync), dropped-pages (drop), full-disk (full)
+    /// Let the disk fail before the power does: disk, disk-errors (read, write, sync), dropped-pages (drop), full-disk (full)
     #[arg(long, value_delimiter = ',', value_parser = faults)]
     faults: Vec<Faults>,
     /// The kinds of failures that the program does not promise to avoid
@@ -272,7 +273,7 @@ mod tests {
     #[test]
     fn faults_have_shared_names_and_keep_their_own() {
         assert_eq!(faults("full").unwrap().0, [Fault::Full]);
-        assert_eq!(faults("disk-errors").unwrap().0, [Fault::Write, Fault::Sync]);
+        assert_eq!(faults("disk-errors").unwrap().0, [Fault::Write, Fault::Sync, Fault::Read]);
         assert_eq!(faults("disk").unwrap().0, Fault::value_variants());
         assert_eq!(faults("power-loss").unwrap().0, []);
         assert!(faults("partition").unwrap_err().contains("no fault `partition`"));

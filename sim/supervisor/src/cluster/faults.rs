@@ -9,6 +9,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use super::phases::Cluster;
 use super::{DiskCall, EventKind, FaultKind};
+use crate::recording::Fault;
 use crate::tracer::{Conditions, Delay, Result};
 
 /// How long a fault waits for its call.
@@ -175,7 +176,8 @@ impl Cluster<'_> {
             FaultKind::SlowDisk { node, ref calls, ppm, longest } => {
                 all[node].slow_calls.extend(calls.iter().map(|call| (*call, Delay { ppm, longest })));
             }
-            FaultKind::FailingDisk { node, failure, ppm } => all[node].failing_calls.push((failure, ppm)),
+            FaultKind::FailingDisk { node, failure, ppm } => all[node].failing_calls.push((failure.fault(), ppm)),
+            FaultKind::FailingReads { node, ppm } => all[node].failing_calls.push((Fault::Read, ppm)),
             FaultKind::ClockJump { node, millis } => all[node].jump_millis += millis,
             FaultKind::ClockDrift { node, ppm } => all[node].drift_ppm = all[node].drift_ppm.saturating_add(ppm),
             FaultKind::Starve { node, ppm, longest } => {

@@ -27,7 +27,7 @@ mod validate;
 
 pub use self::outcome::{Ending, Event, EventKind, Outcome};
 pub use self::phases::play;
-pub use self::plan::{Action, Branch, Client, CommandLine, Fault, FaultKind, Node, Plan, Readiness};
+pub use self::plan::{Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Node, Plan, Readiness};
 pub use self::setup::{Prepared, prepare};
-pub use crate::recording::{Fault as DiskFailure, Names};
+pub use crate::recording::Names;
 pub use crate::run::{Counts, DiskCall, Exit, Line, Printed};

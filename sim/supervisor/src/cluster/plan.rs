@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::recording::{Fault as DiskFailure, Names};
+use crate::recording::{self, Names};
 use crate::run::DiskCall;
 
 /// A program and its arguments. No shell reads them.
@@ -198,6 +198,31 @@ pub enum FaultKind {
     Starve { node: usize, ppm: u32, longest: Duration },
     /// It is due at the start of the fault.
     Action(Action),
+    /// Reads fail with EIO, or come back short.
+    FailingReads { node: usize, ppm: u32 },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+pub enum DiskFailure {
+    /// A write fails with EIO
+    Write,
+    /// A sync fails with EIO, and a later one can still write the data
+    Sync,
+    /// A sync fails with EIO, and its pages count as written, as on Linux
+    Drop,
+    /// For a while, writes that make a file longer fail with ENOSPC
+    Full,
+}
+
+impl DiskFailure {
+    pub(super) fn fault(self) -> recording::Fault {
+        match self {
+            Self::Write => recording::Fault::Write,
+            Self::Sync => recording::Fault::Sync,
+            Self::Drop => recording::Fault::Drop,
+            Self::Full => recording::Fault::Full,
+        }
+    }
 }
 
 /// A command of an operator. It runs as soon as its node is up, and is repeated until it exits with 0. A fault can kill it

@@ -40,7 +40,14 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
     let files = plan.files(&empty);
     sandbox::isolate(&files, Boot::default(), || {
         let limit = plan.start_limit * plan.nodes.len() as u32;
-        let settings = Settings { seed: 0, limit, is_filmed: false, latency: Duration::ZERO, ..plan.settings() };
+        let settings = Settings {
+            seed: 0,
+            limit,
+            is_filmed: false,
+            latency: Duration::ZERO,
+            sync_time: Duration::ZERO,
+            ..plan.settings()
+        };
         let mut hosts = Hosts::new(plan, &files, &settings, None)?;
         for (position, node) in plan.nodes.iter().enumerate() {
             let Some(command) = &node.setup else { continue };

@@ -117,9 +117,9 @@ impl Plan {
             FaultKind::SlowNetwork { node, longest, split_ppm: ppm }
             | FaultKind::SlowDisk { node, ppm, longest, .. }
             | FaultKind::Starve { node, ppm, longest } => exists(node).and(check_chance(ppm)).and(check_time(longest)),
-            FaultKind::Reset { node, ppm } | FaultKind::FailingDisk { node, ppm, .. } => {
-                exists(node).and(check_chance(ppm))
-            }
+            FaultKind::Reset { node, ppm }
+            | FaultKind::FailingDisk { node, ppm, .. }
+            | FaultKind::FailingReads { node, ppm } => exists(node).and(check_chance(ppm)),
             FaultKind::ClockJump { node, millis } => {
                 exists(node).and(check_time(Duration::from_millis(millis.unsigned_abs())))
             }

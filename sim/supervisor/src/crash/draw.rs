@@ -21,7 +21,7 @@ fn class(event: &Event) -> String {
 }
 
 pub fn first_fault(recording: &Recording) -> Option<usize> {
-    recording.events.iter().position(|event| matches!(event.change, Change::Failed(..)))
+    recording.events.iter().position(|event| matches!(event.change, Change::Failed { .. }))
 }
 
 /// In ascending order. A moment is the number of events before it.
@@ -34,7 +34,7 @@ pub fn moments(recording: &Recording, earliest: usize, count: usize, dice: &mut 
     for (at, event) in recording.events.iter().enumerate().skip(earliest) {
         since_sync.insert(class(event));
         match event.change {
-            Change::Sync(_) => classes.entry(std::mem::take(&mut since_sync)).or_default().push(at),
+            Change::Sync { .. } => classes.entry(std::mem::take(&mut since_sync)).or_default().push(at),
             Change::Acknowledged(_) | Change::Names(_) => classes.entry(since_sync.clone()).or_default().push(at + 1),
             _ => {}
         }
@@ -52,9 +52,21 @@ pub fn moments(recording: &Recording, earliest: usize, count: usize, dice: &mut 
     moments
 }
 
+/// `None` if the run reads nothing from the moment `earliest` on.
+pub fn failing_read(recording: &Recording, earliest: usize, dice: &mut Dice) -> Option<Injection> {
+    let reads = recording.reads.partition_point(|moment| *moment < earliest)..recording.reads.len();
+    let after = reads.start + below(dice, reads.len() as u64) as usize;
+    (!reads.is_empty()).then_some(Injection { fault: Fault::Read, after, count: 1 })
+}
+
 /// `None` without faults. The place comes from a run without any.
 pub fn injection(recording: &Recording, earliest: usize, faults: &[Fault], dice: &mut Dice) -> Option<Injection> {
-    let fault = *pick(faults, dice)?;
+    let has_reads = recording.reads.last().is_some_and(|moment| *moment >= earliest);
+    let possible: Vec<Fault> = faults.iter().copied().filter(|fault| has_reads || *fault != Fault::Read).collect();
+    let fault = *pick(&possible, dice)?;
+    if fault == Fault::Read {
+        return failing_read(recording, earliest, dice);
+    }
     let after = moments(recording, earliest, 1, dice).pop()?;
     Some(Injection { fault, after, count: if fault == Fault::Full { 1 + below(dice, 20) } else { 1 } })
 }

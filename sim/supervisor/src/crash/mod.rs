@@ -223,7 +223,7 @@ impl<'a> Search<'a> {
     /// Makes sure that the program and its check fit together, and can show anything.
     fn examine(&mut self, recording: &Recording) -> Result<(), Stop> {
         let end = recording.events.len();
-        let is_change = |&at: &usize| !matches!(recording.events[at].change, Change::Acknowledged(_) | Change::Sync(_));
+        let is_change = |&at: &usize| recording.events[at].change.alters();
         let Some(last_change) = (self.earliest(recording)..end).rfind(is_change) else {
             return Err(Stop::Vacuous("the program changes nothing in the data directory while the power may fail"));
         };
@@ -321,7 +321,7 @@ impl<'a> Search<'a> {
         let is_ordered = earlier.is_none_or(|first| ordered(first) == first.disk.image(first.lost))
             && same(&ordered(last))?.is_some();
         let mut power_losses = Vec::from_iter(earlier.map(Explanation::brief));
-        power_losses.push(Explanation::of(last, &shrunk.needed, earlier.is_none()));
+        power_losses.push(Explanation::of(last, shrunk.needed.as_ref(), earlier.is_none()));
         Ok(Finding {
             kind,
             symptom,

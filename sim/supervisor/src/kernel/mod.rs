@@ -5,6 +5,7 @@
 
 #![expect(unsafe_code, reason = "system calls")]
 
+pub mod attributes;
 pub mod clock_page;
 mod tracee;
 pub mod vdso;

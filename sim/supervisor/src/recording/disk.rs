@@ -10,15 +10,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::ops::Range;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use sim_hardware::disk::{CachedFile, SECTOR};
 use sim_hardware::draw::{Dice, Draw as _, below, chance};
 
+use super::file::File;
 use super::{Change, Fault, Inode, Node, Recording, Slot};
-use crate::tree::{Contents, Entry, Tree};
+use crate::contents::Contents;
+use crate::tree::{Entry, Tree};
 
 /// When creations, renames and removals become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -33,50 +34,29 @@ pub enum Names {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Piece {
     pub event: usize,
-    /// `None` unless the event is a write.
+    /// `None` for a change of names or of a length, also for that by an append.
     pub sector: Option<usize>,
 }
 
 pub type Pieces = BTreeSet<Piece>;
 
-#[derive(Default)]
-struct File {
-    contents: CachedFile,
-    /// The event of each change since the last sync.
-    changes: Vec<usize>,
-    /// The event of the last write with `O_DSYNC`. It has saved the length of the file too.
-    synced_write: usize,
-    len: usize,
-    /// Each change of length, with the sectors that it has added.
-    growths: Vec<(usize, Range<usize>)>,
-    /// No write of the whole recording touches a sector from this offset on, so the zeros there need no memory.
-    extent: usize,
-    /// The lengths beyond the extent. In `contents`, the length `extent + 1 + n` stands for the nth of them.
-    long_lengths: Vec<usize>,
+/// What a power loss has done to a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Damage {
+    Lost,
+    /// Some sectors of a write are lost.
+    Torn,
+    /// Of an append, only the length has survived.
+    Zeros,
 }
 
-impl File {
-    fn set_len(&mut self, len: usize) {
-        if len > self.extent {
-            self.long_lengths.push(len);
-            self.contents.set_len(self.extent + self.long_lengths.len());
-        } else {
-            self.contents.set_len(len);
-        }
-    }
-
-    /// A write into a file that was made longer does not change the length again, so it is lost together with that change.
-    fn image(&self, lost: &Pieces) -> Contents {
-        let missing: Vec<_> =
-            self.growths.iter().filter(|(event, _)| lost.contains(&Piece { event: *event, sector: None })).collect();
-        let bytes = self.contents.image(|nth, sector| {
-            let event = self.changes[nth];
-            let has_no_place =
-                |sector| missing.iter().any(|(growth, added)| *growth < event && added.contains(&sector));
-            !lost.contains(&Piece { event, sector }) && !sector.is_some_and(has_no_place)
-        });
-        let len = bytes.len().checked_sub(self.extent + 1).map_or(bytes.len(), |nth| self.long_lengths[nth]);
-        Contents::new(bytes, len)
+impl fmt::Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Lost => "was lost",
+            Self::Torn => "was torn",
+            Self::Zeros => "left only zeros",
+        })
     }
 }
 
@@ -86,8 +66,6 @@ pub struct Disk<'r> {
     /// How many events have happened.
     moment: usize,
     files: BTreeMap<Inode, File>,
-    /// The [`File::extent`] of each file that has a write.
-    extents: BTreeMap<Inode, usize>,
     durable_names: BTreeMap<Slot, Node>,
     /// The events of the other changes of names.
     unsynced_names: Vec<usize>,
@@ -105,14 +83,7 @@ fn apply(names: &mut BTreeMap<Slot, Node>, changes: &[(Slot, Option<Node>)]) {
 impl<'r> Disk<'r> {
     pub fn at(recording: &'r Recording, model: Names, moment: usize) -> Self {
         let (files, durable_names, unsynced_names) = Default::default();
-        let mut extents = BTreeMap::new();
-        for event in &recording.events {
-            if let Change::Write { file, offset, data, .. } = &event.change {
-                let extent = extents.entry(*file).or_default();
-                *extent = (offset + data.len()).next_multiple_of(SECTOR).max(*extent);
-            }
-        }
-        let mut disk = Self { recording, model, moment: 0, files, extents, durable_names, unsynced_names };
+        let mut disk = Self { recording, model, moment: 0, files, durable_names, unsynced_names };
         disk.advance(moment);
         disk
     }
@@ -131,45 +102,25 @@ impl<'r> Disk<'r> {
         for event in std::mem::replace(&mut self.moment, moment)..moment {
             match events[event].change {
                 Change::Names(_) => self.unsynced_names.push(event),
-                Change::Write { file, offset, ref data, is_synced } => {
-                    let own = self.change(file, event);
-                    own.contents.write(offset, data);
-                    own.len = own.len.max(offset + data.len());
-                    if is_synced {
-                        own.synced_write = event;
-                        self.sync_names(Some(file));
-                    }
+                Change::Write { file, offset, ref data, .. } => {
+                    self.files.entry(file).or_default().write(event, offset, data)
                 }
-                Change::SetLen { file, len } => {
-                    let own = self.change(file, event);
-                    own.set_len(len);
-                    own.growths
-                        .push((event, std::mem::replace(&mut own.len, len).div_ceil(SECTOR)..len.div_ceil(SECTOR)));
-                }
-                Change::Sync(inode) => {
+                Change::SetLen { file, len } => self.files.entry(file).or_default().set_len(event, len),
+                Change::Sync { inode, ref range, began } => {
                     for (_, file) in self.files.range_mut(inode.unwrap_or(0)..=inode.unwrap_or(Inode::MAX)) {
-                        file.contents.sync(|_| true);
-                        file.changes.clear();
+                        file.sync(began, range);
                     }
-                    self.sync_names(inode);
+                    self.sync_names(inode, began);
                 }
-                Change::Failed(Fault::Drop, inode)
-                    if let Some(File { contents, changes, .. }) = self.files.get_mut(&inode) =>
+                Change::Failed { fault: Fault::Drop, inode: Some(inode), .. }
+                    if let Some(file) = self.files.get_mut(&inode) =>
                 {
-                    // The length is not in a page.
-                    contents.sync(|nth| !matches!(events[changes[nth]].change, Change::Write { is_synced: false, .. }));
-                    changes.clear();
+                    // A write that waits for its own sync would have got the error too.
+                    file.drop_pages(|event| matches!(events[event].change, Change::Write { is_synced: false, .. }));
                 }
-                Change::Failed(..) | Change::Acknowledged(_) => {}
+                Change::Failed { .. } | Change::Acknowledged(_) => {}
             }
         }
-    }
-
-    fn change(&mut self, file: Inode, event: usize) -> &mut File {
-        let extent = self.extents.get(&file).copied().unwrap_or(0);
-        let file = self.files.entry(file).or_insert_with(|| File { extent, ..File::default() });
-        file.changes.push(event);
-        file
     }
 
     fn names_of(&self, event: usize) -> &'r [(Slot, Option<Node>)] {
@@ -194,10 +145,11 @@ impl<'r> Disk<'r> {
         surviving
     }
 
-    fn sync_names(&mut self, synced: Option<Inode>) {
+    fn sync_names(&mut self, synced: Option<Inode>, began: usize) {
         let only = synced.filter(|_| self.model == Names::Strict);
         let saved = self.surviving_names(|event| {
-            only.is_none_or(|only| self.names_of(event).iter().any(|((directory, _), _)| *directory == only))
+            event < began
+                && only.is_none_or(|only| self.names_of(event).iter().any(|((directory, _), _)| *directory == only))
         });
         self.unsynced_names.retain(|event| !saved.contains(event));
         let mut unnamed = BTreeSet::new();
@@ -222,18 +174,9 @@ impl<'r> Disk<'r> {
 
     /// All that a power loss can take now.
     pub fn unsynced(&self) -> Pieces {
-        let files = self.named_files().filter_map(|inode| self.files.get(&inode));
-        let mut pieces = Pieces::new();
-        for &event in files.flat_map(|file| &file.changes).chain(&self.unsynced_names) {
-            match &self.recording.events[event].change {
-                Change::Write { is_synced: true, .. } => {}
-                Change::SetLen { file, .. } if event < self.files[file].synced_write => {}
-                Change::Write { offset, data, .. } => {
-                    let sectors = offset / SECTOR..(offset + data.len()).div_ceil(SECTOR);
-                    pieces.extend(sectors.map(|sector| Piece { event, sector: Some(sector) }));
-                }
-                _ => drop(pieces.insert(Piece { event, sector: None })),
-            }
+        let mut pieces = self.unsynced_names.iter().map(|&event| Piece { event, sector: None }).collect();
+        for file in self.named_files().filter_map(|inode| self.files.get(&inode)) {
+            file.add_unsynced(&mut pieces);
         }
         pieces
     }
@@ -245,36 +188,64 @@ impl<'r> Disk<'r> {
         events.dedup();
         let Some(&chosen) = events.get(below(dice, events.len() as u64) as usize) else { return pieces };
         let (ppm, salt) = ([100_000, 500_000, 900_000][below(dice, 3) as usize], dice.draw());
-        match below(dice, 10) {
+        match below(dice, 12) {
             0 => {}
             1 => pieces.clear(),
             2 => pieces.retain(|piece| piece.event >= chosen),
             3 => pieces.retain(|piece| piece.event == chosen),
             4 => pieces.retain(|piece| piece.event != chosen),
             5..=7 => pieces.retain(|piece| chance(&mut Dice::of([salt, piece.event as u64, 0, 0]), ppm)),
+            // The device has stopped at some sector, with or without the later lengths and names.
+            way @ (8 | 9) => {
+                let first = pieces.iter().nth(below(dice, pieces.len() as u64) as usize).copied();
+                pieces.retain(|piece| match piece.sector {
+                    Some(_) => Some(*piece) >= first,
+                    None => way == 8 && first.is_some_and(|first| piece.event >= first.event),
+                });
+            }
             _ => pieces.retain(|_| chance(dice, ppm)),
         }
         pieces
     }
 
+    /// The events that an image lacks, in whole or in part.
+    pub fn damage(&self, lost: &Pieces) -> BTreeMap<usize, Damage> {
+        // The sectors of an append bring their length along.
+        let is_write = |event: usize| matches!(self.recording.events[event].change, Change::Write { .. });
+        let missed = lost.iter().filter(|piece| piece.sector.is_some() || !is_write(piece.event));
+        let mut damage: BTreeMap<_, _> = missed.map(|piece| (piece.event, Damage::Lost)).collect();
+        for piece in self.unsynced().difference(lost) {
+            let partial = if piece.sector.is_some() { Damage::Torn } else { Damage::Zeros };
+            damage.entry(piece.event).and_modify(|damage| *damage = partial);
+        }
+        for event in self.surviving_names(|event| !lost.contains(&Piece { event, sector: None })) {
+            damage.remove(&event);
+        }
+        damage
+    }
+
     /// What an image lacks, in words.
     pub fn describe(&self, lost: &Pieces) -> Vec<String> {
         let events = &self.recording.events[..self.moment];
-        let mut fates: BTreeMap<_, _> = lost.iter().map(|piece| (piece.event, "was lost")).collect();
-        for piece in self.unsynced().difference(lost) {
-            fates.entry(piece.event).and_modify(|fate| *fate = "was torn");
-        }
-        for event in self.surviving_names(|event| !lost.contains(&Piece { event, sector: None })) {
-            fates.remove(&event);
-        }
-        let dropped = events.iter().filter(|event| matches!(event.change, Change::Failed(Fault::Drop, _)));
+        let dropped = events.iter().filter(|event| matches!(event.change, Change::Failed { fault: Fault::Drop, .. }));
         let dropped =
             dropped.map(|event| format!("the pages of {} that a failed sync dropped were lost", event.subject));
-        dropped.chain(fates.into_iter().map(|(event, fate)| format!("{} {fate}", events[event]))).collect()
+        dropped
+            .chain(self.damage(lost).into_iter().map(|(event, damage)| format!("{} {damage}", events[event])))
+            .collect()
     }
 
     /// The directory after a power loss. A lost change of names survives all the same if a surviving one needs it.
     pub fn image(&self, lost: &Pieces) -> Tree {
+        self.tree(lost, |file| file.image(lost))
+    }
+
+    /// The directory as the program sees it. Unlike any image, it has the pages that a failed sync has dropped.
+    pub fn cached(&self) -> Tree {
+        self.tree(&Pieces::new(), |file| file.cache.clone())
+    }
+
+    fn tree(&self, lost: &Pieces, contents: impl Fn(&File) -> Contents) -> Tree {
         let mut names = self.durable_names.clone();
         for event in self.surviving_names(|event| !lost.contains(&Piece { event, sector: None })) {
             apply(&mut names, self.names_of(event));
@@ -287,11 +258,13 @@ impl<'r> Disk<'r> {
         let mut unvisited = entries_of(self.recording.root, Path::new(""));
         while let Some((path, node)) = unvisited.pop() {
             let entry = match node {
+                Node::Attributes(attributes) => Entry::Attributes(attributes.clone()),
                 Node::Symlink(target) => Entry::Symlink(target.into()),
                 Node::File(inode) if let Some(first) = first_names.get(inode) => Entry::Link(first.clone()),
                 Node::File(inode) => {
                     first_names.insert(*inode, path.clone());
-                    Entry::File(self.files.get(inode).map_or_else(Contents::default, |file| file.image(lost)))
+                    unvisited.extend(entries_of(*inode, &path));
+                    Entry::File(self.files.get(inode).map_or_else(Contents::default, &contents))
                 }
                 // A directory has one name in each image, so this meets no cycle.
                 Node::Directory(inode) => {
@@ -307,8 +280,10 @@ impl<'r> Disk<'r> {
 
 #[cfg(test)]
 mod tests {
+    use sim_hardware::disk::SECTOR;
+
     use super::*;
-    use crate::recording::Event;
+    use crate::recording::{Event, WHOLE_FILE};
 
     const ROOT: Inode = 0;
 
@@ -321,9 +296,17 @@ mod tests {
     }
 
     /// Fills a sector with each letter.
-    fn write(file: Inode, sector: usize, letters: &str, is_synced: bool) -> Change {
+    fn write(file: Inode, sector: usize, letters: &str) -> Change {
         let data = letters.bytes().flat_map(|letter| [letter; SECTOR]).collect();
-        Change::Write { file, offset: sector * SECTOR, data, is_synced }
+        Change::Write { file, offset: sector * SECTOR, data, is_synced: false }
+    }
+
+    fn sync(inode: Option<Inode>) -> Change {
+        Change::Sync { inode, range: WHOLE_FILE, began: usize::MAX }
+    }
+
+    fn sync_sector(file: Inode, sector: usize) -> Change {
+        Change::Sync { inode: Some(file), range: sector * SECTOR..(sector + 1) * SECTOR, began: usize::MAX }
     }
 
     /// All images at the end. Each has `name=sectors` for its files, with `0` for a sector of zeros.
@@ -334,8 +317,8 @@ mod tests {
         let images = (0..1_u32 << disk.unsynced().len()).map(|mask| {
             let lost = disk.unsynced().into_iter().zip(0..).filter(|(_, bit)| mask >> bit & 1 == 1);
             let files = disk.image(&lost.map(|(piece, _)| piece).collect()).0.into_iter().map(|(path, entry)| {
-                let Entry::File(Contents { head: mut bytes, len }) = entry else { panic!("{entry:?}") };
-                bytes.resize(len, 0);
+                let Entry::File(contents) = entry else { panic!("{entry:?}") };
+                let bytes = contents.get(0..contents.len);
                 let sectors: String = bytes.chunks(SECTOR).map(|sector| char::from(sector[0].max(b'0'))).collect();
                 format!("{}={sectors}", path.display())
             });
@@ -346,21 +329,20 @@ mod tests {
 
     #[test]
     fn a_write_tears_until_it_is_synced() {
-        let changes = [create("a", 1), Change::Sync(None), write(1, 0, "xy", false), Change::Sync(Some(1))];
-        assert_eq!(images(Names::Strict, &changes[..3]), ["a=", "a=0y", "a=x", "a=xy"]);
+        let changes = [create("a", 1), sync(None), write(1, 0, "xy"), sync(Some(1))];
+        assert_eq!(images(Names::Strict, &changes[..3]), ["a=", "a=00", "a=0y", "a=x", "a=x0", "a=xy"]);
         assert_eq!(images(Names::Strict, &changes), ["a=xy"]);
     }
 
     #[test]
     fn a_file_has_its_old_length_or_its_new_one() {
-        let changes =
-            [create("a", 1), Change::Sync(None), Change::SetLen { file: 1, len: 2 * SECTOR }, write(1, 0, "x", false)];
+        let changes = [create("a", 1), sync(None), Change::SetLen { file: 1, len: 2 * SECTOR }, write(1, 0, "x")];
         assert_eq!(images(Names::Ordered, &changes), ["a=", "a=00", "a=x0"]);
     }
 
     #[test]
     fn strict_names_wait_for_their_directory() {
-        let changes = [create("a", 1), create("b", 2), Change::Sync(Some(2)), Change::Sync(Some(ROOT))];
+        let changes = [create("a", 1), create("b", 2), sync(Some(2)), sync(Some(ROOT))];
         assert_eq!(images(Names::Ordered, &changes[..2]), ["", "a=", "a= b="]);
         assert_eq!(images(Names::Ordered, &changes[..3]), ["a= b="]);
         assert_eq!(images(Names::Strict, &changes[..3]), ["", "a=", "a= b=", "b="]);
@@ -369,25 +351,37 @@ mod tests {
 
     #[test]
     fn a_reused_name_destroys_no_renamed_file() {
-        let changes =
-            [create("a", 1), write(1, 0, "x", false), Change::Sync(None), rename("a", "b", 1), create("a", 2)];
+        let changes = [create("a", 1), write(1, 0, "x"), sync(None), rename("a", "b", 1), create("a", 2)];
         assert_eq!(images(Names::Strict, &changes), ["a= b=x", "a=x", "b=x"]);
     }
 
     #[test]
-    fn a_synced_write_saves_only_itself_and_the_length() {
-        let changes =
-            [create("a", 1), write(1, 0, "xx", true), Change::SetLen { file: 1, len: 0 }, write(1, 0, "y", true)];
+    fn a_sync_saves_only_its_range_and_the_length_for_that() {
+        let changes = [create("a", 1), write(1, 0, "xyz"), sync_sector(1, 1)];
+        assert_eq!(images(Names::Ordered, &changes), ["a=0y", "a=0y0", "a=0yz", "a=xy", "a=xy0", "a=xyz"]);
+        let changes = [
+            create("a", 1),
+            write(1, 0, "xx"),
+            Change::SetLen { file: 1, len: 0 },
+            write(1, 0, "y"),
+            sync_sector(1, 0),
+        ];
         assert_eq!(images(Names::Ordered, &changes), ["a=y"]);
-        let changes = [create("a", 1), write(1, 0, "x", false), write(1, 1, "y", true)];
-        assert_eq!(images(Names::Ordered, &changes), ["a=0y", "a=xy"]);
+    }
+
+    #[test]
+    fn a_sync_saves_only_what_came_before_its_beginning() {
+        let end = Change::Sync { inode: Some(1), range: WHOLE_FILE, began: 2 };
+        let changes = [create("a", 1), write(1, 0, "x"), write(1, 0, "y"), rename("a", "b", 1), end];
+        assert_eq!(images(Names::Ordered, &changes), ["a=x", "a=y", "b=x", "b=y"]);
     }
 
     #[test]
     fn no_later_sync_writes_dropped_pages() {
         for (fault, image) in [(Fault::Sync, "a=xy"), (Fault::Drop, "a=0y")] {
-            let (first, second) = (write(1, 0, "x", false), write(1, 1, "y", false));
-            let changes = [create("a", 1), first, Change::Failed(fault, 1), second, Change::Sync(Some(1))];
+            let (first, second) = (write(1, 0, "x"), write(1, 1, "y"));
+            let changes =
+                [create("a", 1), first, Change::Failed { fault, inode: Some(1), moved: 0 }, second, sync(Some(1))];
             assert_eq!(images(Names::Ordered, &changes), [image]);
         }
     }

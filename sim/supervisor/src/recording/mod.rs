@@ -3,16 +3,22 @@
 //! Files and directories are known by their inodes, so a file stays the same through renames, links and processes.
 
 mod disk;
+mod file;
 
 use std::ffi::OsString;
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use disk::{Disk, Names, Piece, Pieces};
+pub use self::disk::{Damage, Disk, Names, Piece, Pieces};
+use crate::kernel::attributes::Attributes;
+use crate::tree::ATTRIBUTES;
 
 pub type Inode = u64;
+
+pub const WHOLE_FILE: Range<usize> = 0..usize::MAX;
 
 /// A name within a directory.
 pub type Slot = (Inode, OsString);
@@ -22,6 +28,8 @@ pub enum Node {
     Directory(Inode),
     File(Inode),
     Symlink(OsString),
+    /// They become durable like a name within their file. See [`ATTRIBUTES`].
+    Attributes(Attributes),
 }
 
 impl Node {
@@ -36,6 +44,8 @@ pub struct Recording {
     pub events: Vec<Event>,
     /// The events before this one create and sync what the directory had at the start.
     pub start: usize,
+    /// For each read, how many events came before it.
+    pub reads: Vec<usize>,
     /// For a run on one of its images.
     pub next_boot: Boot,
 }
@@ -66,17 +76,27 @@ pub enum Change {
         offset: usize,
         #[serde(with = "serde_bytes")]
         data: Vec<u8>,
-        /// With `O_DSYNC`, this write is durable at once, but earlier ones are not.
+        /// With `O_DSYNC`, a sync of these bytes follows before the call returns.
         is_synced: bool,
     },
     SetLen {
         file: Inode,
         len: usize,
     },
-    /// Of a file or a directory; `None` for the whole disk.
-    Sync(Option<Inode>),
-    /// A call has failed on purpose.
-    Failed(Fault, Inode),
+    /// The end of a sync.
+    Sync {
+        /// A file or a directory; `None` for the whole disk.
+        inode: Option<Inode>,
+        range: Range<usize>,
+        /// It saves only the events before this one.
+        began: usize,
+    },
+    /// A call has failed on purpose. If it has `moved` some bytes, it returns their number and no error.
+    Failed {
+        fault: Fault,
+        inode: Option<Inode>,
+        moved: u64,
+    },
     /// A line of standard output, with its end.
     Acknowledged(Vec<u8>),
 }
@@ -91,6 +111,15 @@ pub enum Fault {
     Drop,
     /// For a while, writes that make a file longer fail with ENOSPC
     Full,
+    /// A read fails with EIO
+    Read,
+}
+
+impl Change {
+    /// Whether the directory is another one afterwards.
+    pub fn alters(&self) -> bool {
+        matches!(self, Self::Names(_) | Self::Write { .. } | Self::SetLen { .. })
+    }
 }
 
 impl Recording {
@@ -108,6 +137,7 @@ impl fmt::Display for Event {
         let subject = &self.subject;
         match &self.change {
             Change::Names(names) => match names[..] {
+                [((_, ref name), _)] if name == ATTRIBUTES => write!(f, "the change of the attributes of {subject}"),
                 [(_, Some(_))] => write!(f, "the creation of {subject}"),
                 [(_, None)] => write!(f, "the removal of {subject}"),
                 _ => write!(f, "the rename of {subject}"),
@@ -116,11 +146,23 @@ impl fmt::Display for Event {
                 write!(f, "the write of {} bytes to {subject} at {offset}", data.len())
             }
             Change::SetLen { len, .. } => write!(f, "the resizing of {subject} to {len} bytes"),
-            Change::Sync(_) => write!(f, "the sync of {subject}"),
-            Change::Failed(Fault::Write, _) => write!(f, "a write to {subject}, with EIO"),
-            Change::Failed(Fault::Full, _) => write!(f, "a write to {subject}, with ENOSPC"),
-            Change::Failed(Fault::Sync, _) => write!(f, "a sync of {subject}, with EIO"),
-            Change::Failed(Fault::Drop, _) => write!(f, "a sync of {subject}, with EIO, which dropped its pages"),
+            Change::Sync { range, .. } if *range == WHOLE_FILE => write!(f, "the sync of {subject}"),
+            Change::Sync { range, .. } => {
+                write!(f, "the sync of {} bytes of {subject} at {}", range.len(), range.start)
+            }
+            Change::Failed { fault, moved, .. } => {
+                let (call, error) = match fault {
+                    Fault::Read => ("read of", "EIO"),
+                    Fault::Write => ("write to", "EIO"),
+                    Fault::Full => ("write to", "ENOSPC"),
+                    Fault::Sync => ("sync of", "EIO"),
+                    Fault::Drop => ("sync of", "EIO, which dropped its pages"),
+                };
+                match moved {
+                    0 => write!(f, "a {call} {subject}, with {error}"),
+                    _ => write!(f, "a {call} {subject}, which came back short after {moved} bytes"),
+                }
+            }
             Change::Acknowledged(line) => {
                 let start: String = String::from_utf8_lossy(line).trim_end().chars().take(80).collect();
                 write!(f, "the line {start:?}")

@@ -13,6 +13,7 @@ use nix::sys::ptrace;
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+use super::calls::RunningSync;
 use super::watchdog::Watchdog;
 use super::{Result, unsupported};
 use crate::error::Context;
@@ -32,6 +33,8 @@ pub struct Call {
     pub detail: String,
     pub has_waited: bool,
     pub has_hit_breakpoint: bool,
+    /// If it has begun one, it only waits for its end.
+    pub sync: Option<RunningSync>,
     /// Whether a futex has woken it.
     pub is_woken: bool,
     pub may_have_signal: bool,
@@ -64,6 +67,7 @@ impl Call {
             detail: String::new(),
             has_waited: false,
             has_hit_breakpoint: false,
+            sync: None,
             is_woken: false,
             may_have_signal: false,
             moved: 0,

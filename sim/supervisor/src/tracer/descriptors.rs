@@ -5,12 +5,14 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::os::fd::OwnedFd;
+use std::fs::File;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::rc::Rc;
 
 use nix::sys::stat::{FileStat, fstat};
 use nix::unistd::Pid;
 
+use crate::error::{Context, Error};
 use crate::kernel::Descriptors;
 
 /// A copy of a descriptor of the program.
@@ -24,6 +26,11 @@ impl Descriptor {
     /// `kind` is one of the constants `S_IF…`.
     pub fn is(&self, kind: u32) -> bool {
         self.status.st_mode & nix::libc::S_IFMT == kind
+    }
+
+    /// Opens a regular file anew for reading. Unlike a copy, that shares neither the program's position nor its lock.
+    pub fn reopen(&self) -> Result<File, Error> {
+        File::open(format!("/proc/self/fd/{}", self.fd.as_raw_fd())).doing("open a file of the program")
     }
 }
 

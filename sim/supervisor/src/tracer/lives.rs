@@ -136,7 +136,11 @@ impl Tracer {
             Status::Killed(signal) => Exit::Signal(signal),
             status => return unsupported(format!("a thread that outlives its end: {status:?}")),
         };
-        self.threads.remove(&tracee);
+        if let Some(Thread { host, call: Some(call), .. }) = self.threads.remove(&tracee)
+            && let Some(sync) = call.sync
+        {
+            self.abandon_sync(host, sync);
+        }
         self.schedule.is_quiet = false;
         self.film.add(self.time, format_args!("thread {} ends: it {exit}", tracee.0));
         Ok(exit)

@@ -1,23 +1,23 @@
 //! Records the changes of the data directory, and undoes some of them at a power loss.
 //!
 //! The real directory is in memory, and plays the page cache. A write through a mapping makes no call, so the mirror compares
-//! such a file with a copy at each sync and each printed line. In the end, and before a power loss, it compares the whole
+//! the data of such a file with a copy at each sync and each printed line. In the end, and before a power loss, it compares the whole
 //! directory with its recording, so a change that it has missed cannot pass for a bug of the program.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io;
-use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::ops::Range;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use sim_hardware::disk::SECTOR;
 use sim_hardware::draw::Dice;
 
+use crate::contents::Contents;
 use crate::error::{Context, Error};
-use crate::recording::{Boot, Change, Disk, Event, Fault, Inode, Names, Node, Pieces, Recording, Slot};
+use crate::kernel::attributes::{self, Attributes};
+use crate::recording::{Boot, Change, Disk, Event, Fault, Inode, Names, Node, Recording, Slot, WHOLE_FILE};
 use crate::run::Injection;
-use crate::tree::{self, Contents, Tree};
+use crate::tree::{self, ATTRIBUTES, Tree};
 
 pub struct Mirror {
     path: PathBuf,
@@ -29,10 +29,17 @@ pub struct Mirror {
     /// The last name of each file and directory.
     names: BTreeMap<Inode, Slot>,
     lengths: BTreeMap<Inode, usize>,
-    /// Each file with a writable mapping, and its contents as far as they are recorded.
-    mapped: BTreeMap<Inode, (File, Vec<u8>)>,
+    attributes: BTreeMap<Inode, Attributes>,
+    mapped: BTreeMap<Inode, Mapped>,
     /// The start of a line of standard output.
     line: Vec<u8>,
+}
+
+/// A file with a shared mapping that is writable, or that `mprotect` could make so.
+struct Mapped {
+    file: File,
+    /// Its contents as far as they are recorded. `None` as long as no mapping was writable.
+    known: Option<Contents>,
 }
 
 /// What a path names. `None` also for a socket or a pipe.
@@ -45,27 +52,30 @@ pub fn node(path: &Path) -> Option<Node> {
     }
 }
 
-fn contents(file: &File) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; file.metadata()?.len() as usize];
-    file.read_exact_at(&mut bytes, 0).map(|()| bytes)
-}
-
 impl Mirror {
     pub fn new(directory: &Path, injection: Option<Injection>) -> Result<Self, Error> {
         let root = directory.metadata().doing("look at the data directory")?;
-        let (names, lengths, mapped, line) = Default::default();
+        let (names, lengths, attributes, mapped, line) = Default::default();
         let (path, recording) = (directory.into(), Recording { root: root.ino(), ..Recording::default() });
-        let mut mirror = Self { path, device: root.dev(), call: 0, recording, injection, names, lengths, mapped, line };
+        let mut mirror =
+            Self { path, device: root.dev(), call: 0, recording, injection, names, lengths, attributes, mapped, line };
         for (path, metadata) in tree::walk(directory).doing("list the data directory")? {
             let path = directory.join(path);
             mirror.rename(vec![(mirror.slot(&path).expect("it is in the directory"), node(&path))]);
             if metadata.is_file() {
-                let Contents { head, len } = Contents::read(&path).doing("read the data directory")?;
-                mirror.write(metadata.ino(), 0, head, false);
-                mirror.set_len(metadata.ino(), len);
+                let contents =
+                    File::open(&path).and_then(|file| Contents::read(&file)).doing("read the data directory")?;
+                for (offset, bytes) in contents.extents() {
+                    mirror.write(metadata.ino(), offset, bytes, false);
+                }
+                mirror.set_len(metadata.ino(), contents.len);
+            }
+            if metadata.is_file() || metadata.is_dir() {
+                mirror.record_attributes(metadata.ino(), &path)?;
             }
         }
-        mirror.sync(None)?;
+        mirror.record_attributes(root.ino(), directory)?;
+        mirror.end_sync(None, WHOLE_FILE, mirror.recording.events.len());
         mirror.recording.start = mirror.recording.events.len();
         Ok(mirror)
     }
@@ -104,29 +114,46 @@ impl Mirror {
             }
         }
         self.recording.events.push(Event { call: self.call, subject, change: Change::Names(names) });
+        // A file that has lost its last name never gets another one, so no later write to it matters.
+        let is_removed = |file: &File| file.metadata().is_ok_and(|metadata| metadata.nlink() == 0);
+        self.mapped.retain(|inode, mapped| !(self.names.contains_key(inode) && is_removed(&mapped.file)));
+    }
+
+    /// Records the extended attributes of a file or a directory, if they have changed.
+    pub fn record_attributes(&mut self, inode: Inode, path: &Path) -> Result<(), Error> {
+        let found = attributes::read(path).doing("read extended attributes")?;
+        if self.attributes.insert(inode, found.clone()).unwrap_or_default() != found {
+            let node = (!found.is_empty()).then_some(Node::Attributes(found));
+            self.add(Some(inode), Change::Names(vec![((inode, ATTRIBUTES.into()), node)]));
+        }
+        Ok(())
     }
 
     pub fn write(&mut self, file: Inode, offset: usize, data: Vec<u8>, is_synced: bool) {
         let len = self.lengths.entry(file).or_default();
         *len = (offset + data.len()).max(*len);
-        if let Some((_, known)) = self.mapped.get_mut(&file) {
-            known.resize(*len, 0);
-            known[offset..][..data.len()].copy_from_slice(&data);
+        if let Some(Mapped { known: Some(known), .. }) = self.mapped.get_mut(&file) {
+            known.write(offset, &data);
         }
         self.add(Some(file), Change::Write { file, offset, data, is_synced });
     }
 
     pub fn set_len(&mut self, file: Inode, len: usize) {
         if self.lengths.insert(file, len).unwrap_or(0) != len {
-            self.mapped.entry(file).and_modify(|(_, known)| known.resize(len, 0));
+            if let Some(Mapped { known: Some(known), .. }) = self.mapped.get_mut(&file) {
+                known.set_len(len);
+            }
             self.add(Some(file), Change::SetLen { file, len });
         }
     }
 
-    pub fn sync(&mut self, inode: Option<Inode>) -> Result<(), Error> {
-        self.compare_mapped()?;
-        self.add(inode, Change::Sync(inode));
-        Ok(())
+    /// Returns how many events the sync covers.
+    pub fn begin_sync(&mut self) -> Result<usize, Error> {
+        self.compare_mapped().map(|()| self.recording.events.len())
+    }
+
+    pub fn end_sync(&mut self, inode: Option<Inode>, range: Range<usize>, began: usize) {
+        self.add(inode, Change::Sync { inode, range, began });
     }
 
     pub fn print(&mut self, bytes: &[u8]) -> Result<(), Error> {
@@ -141,10 +168,15 @@ impl Mirror {
         Ok(())
     }
 
-    /// One of these faults, if it is due.
+    /// For a call that can have these faults. Returns one of them, if it is due.
     pub fn take_injection(&mut self, faults: &[Fault]) -> Option<Fault> {
+        let mut progress = self.recording.events.len();
+        if faults == [Fault::Read] {
+            self.recording.reads.push(progress);
+            progress = self.recording.reads.len() - 1;
+        }
         let Some(Injection { fault, after, count: count @ 1.. }) = &mut self.injection else { return None };
-        if self.recording.events.len() < *after || !faults.contains(fault) {
+        if progress < *after || !faults.contains(fault) {
             return None;
         }
         *count -= 1;
@@ -152,9 +184,9 @@ impl Mirror {
     }
 
     /// Returns the failed call in words.
-    pub fn fail(&mut self, fault: Fault, inode: Inode) -> Result<String, Error> {
+    pub fn fail(&mut self, fault: Fault, inode: Option<Inode>, moved: u64) -> Result<String, Error> {
         self.compare_mapped()?;
-        self.add(Some(inode), Change::Failed(fault, inode));
+        self.add(inode, Change::Failed { fault, inode, moved });
         Ok(self.recording.events.last().expect("it was just added").to_string())
     }
 
@@ -173,27 +205,28 @@ impl Mirror {
         Ok(destroyed)
     }
 
-    pub fn map(&mut self, inode: Inode, fd: &OwnedFd) -> Result<(), Error> {
-        if let std::collections::btree_map::Entry::Vacant(entry) = self.mapped.entry(inode) {
-            // A copy of the descriptor would keep the program's lock alive.
-            let file = File::open(format!("/proc/self/fd/{}", fd.as_raw_fd())).doing("open a mapped file")?;
-            let known = contents(&file).doing("read a mapped file")?;
-            entry.insert((file, known));
+    pub fn map(&mut self, inode: Inode, file: File) {
+        self.mapped.entry(inode).or_insert(Mapped { file, known: None });
+    }
+
+    pub fn has_read_only_mapping(&self) -> bool {
+        self.mapped.values().any(|mapped| mapped.known.is_none())
+    }
+
+    /// For a file whose mapping becomes writable.
+    pub fn watch(&mut self, inode: Inode) -> Result<(), Error> {
+        if let Some(Mapped { file, known: known @ None }) = self.mapped.get_mut(&inode) {
+            *known = Some(Contents::read(file).doing("read a mapped file")?);
         }
         Ok(())
     }
 
     fn compare_mapped(&mut self) -> Result<(), Error> {
-        let mut writes: Vec<(Inode, usize, Vec<u8>)> = Vec::new();
-        for (inode, (file, known)) in &self.mapped {
-            let found = contents(file).doing("read a mapped file")?;
-            let sectors = found.chunks(SECTOR).zip(known.chunks(SECTOR)).zip((0..).step_by(SECTOR));
-            for ((new, _), offset) in sectors.filter(|((new, old), _)| new != old) {
-                match writes.last_mut() {
-                    Some((file, start, data)) if file == inode && *start + data.len() == offset => data.extend(new),
-                    _ => writes.push((*inode, offset, new.to_vec())),
-                }
-            }
+        let mut writes = Vec::new();
+        for (inode, Mapped { file, known }) in &self.mapped {
+            let Some(known) = known else { continue };
+            let changes = Contents::read(file).doing("read a mapped file")?.changes_since(known);
+            writes.extend(changes.into_iter().map(|(offset, data)| (*inode, offset, data)));
         }
         for (file, offset, data) in writes {
             self.write(file, offset, data, false);
@@ -204,10 +237,22 @@ impl Mirror {
     /// A path for which the directory has something else than the recording.
     pub fn first_unseen_change(&mut self) -> Result<Option<PathBuf>, Error> {
         self.compare_mapped()?;
-        // Dropped pages are in the directory, and rightly in no image.
-        let mut recording = self.recording.clone();
-        recording.events.retain(|event| !matches!(event.change, Change::Failed(..)));
-        let recorded = Disk::at(&recording, Names::Ordered, recording.events.len()).image(&Pieces::new());
+        let recorded = Disk::at(&self.recording, Names::Ordered, self.recording.events.len()).cached();
         Ok(Tree::read(&self.path).doing("read the data directory")?.first_difference(&recorded).cloned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missed_change_is_noticed() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("a"), "old").unwrap();
+        let mut mirror = Mirror::new(directory.path(), None).unwrap();
+        assert_eq!(mirror.first_unseen_change().unwrap(), None);
+        fs::write(directory.path().join("a"), "new").unwrap();
+        assert_eq!(mirror.first_unseen_change().unwrap(), Some("a".into()));
     }
 }

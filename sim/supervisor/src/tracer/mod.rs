@@ -241,6 +241,7 @@ enum Topic {
     SlowDisk,
     FailingDisk,
     Network,
+    SlowSync,
 }
 
 impl Tracer {

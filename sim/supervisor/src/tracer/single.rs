@@ -22,7 +22,7 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
         spin_limit: run.surroundings.spin_limit,
         is_filmed: run.is_filmed,
         stall_budget: Duration::from_secs(30),
-        sync_time: Duration::ZERO,
+        sync_time: Duration::from_millis(1),
         timer_slack: super::TIMER_SLACK,
         latency: Duration::ZERO,
     };

@@ -47,8 +47,6 @@ fn a_search_that_can_show_nothing_does_not_pass() {
     place.expect(2, "sim crash --data db --check false -- touch db/file", "the check fails although nothing is lost");
     place.expect(2, "sim crash --data db --check true -- false", "the program fails without any fault");
     place.expect(2, "sim crash --data db --check true --save db/found -- true", "outside of the data");
-    // The mirror does not follow a link to a file that does not exist yet.
-    place.expect(6, "sim crash --data db --check true -- sh -c 'ln -s b db/a; echo >db/a'", "has changed b");
 }
 
 #[test]

@@ -1,17 +1,25 @@
-//! Calls that change names and lengths, and syncs. The kernel runs them, and the mirror learns what they have done.
+//! Calls that change names, lengths, dates and attributes. The kernel runs them, and the mirror learns what they have done.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use nix::libc;
-use nix::sys::stat::{FileStat, stat};
-use sim_hardware::disk::MAX_FILE_LEN;
+use nix::errno::Errno;
+use nix::libc::{self, FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
+use nix::sys::stat::{FileStat, fstat, lstat, stat};
 use syscalls::Sysno;
 
+use crate::contents::data_ranges;
+use crate::error::Context;
 use crate::recording::Fault;
 use crate::run::DiskCall;
-use crate::tracer::maps::shared_place;
 use crate::tracer::mirror::node;
-use crate::tracer::{Call, Result, Step, Tracer, unsupported};
+use crate::tracer::{Call, Result, Step, Topic, Tracer};
+
+/// Linux follows no more symbolic links in a path.
+const MAX_LINKS: usize = 40;
+
+/// A longer preallocation stays a hole, which takes no memory.
+const MAX_ALLOCATED: u64 = 1 << 20;
 
 /// The positions of a path among the arguments, and of the directory from which it starts.
 type Place = (Option<usize>, usize);
@@ -22,20 +30,53 @@ fn reach(call: &mut Call, (directory, path): Place) -> Result<PathBuf> {
         libc::AT_FDCWD => "cwd".into(),
         fd => format!("fd/{fd}"),
     };
-    Ok(call.tracee.reach(&start, &call.path(path)?))
+    let path = call.path(path)?;
+    Ok(match path.strip_prefix("/proc/self") {
+        Ok(rest) => call.tracee.proc("").join(rest),
+        Err(_) if path.as_os_str().is_empty() => call.tracee.proc(start),
+        Err(_) => call.tracee.reach(&start, &path),
+    })
 }
 
-pub(super) fn check_len(len: u64) -> Result<u64> {
-    if len > MAX_FILE_LEN { unsupported("a file of more than 1 GiB in the data directory") } else { Ok(len) }
+/// The way to the file of the descriptor that is the first argument.
+fn reach_descriptor(call: &mut Call) -> PathBuf {
+    call.detail = call.int(0).to_string();
+    call.tracee.proc(format_args!("fd/{}", call.int(0)))
+}
+
+/// Where a chain of symbolic links ends, even if no file is there yet.
+fn follow(call: &Call, mut path: PathBuf) -> PathBuf {
+    for _ in 0..MAX_LINKS {
+        let Ok(target) = path.read_link() else { break };
+        path = if target.is_absolute() { call.tracee.reach("cwd", &target) } else { path.with_file_name(target) };
+    }
+    path
 }
 
 impl Tracer {
+    fn inject_into(&mut self, call: &Call, file: &FileStat, faults: &[Fault]) -> Result<()> {
+        self.inject(file.st_dev, Some(file.st_ino), faults, &mut self.dice(Topic::FailingDisk, call.tracee))
+    }
+
+    /// A new name needs space in its directory.
+    fn inject_creation(&mut self, call: &Call, path: &Path) -> Result<()> {
+        match path.parent().filter(|_| lstat(path).is_err()).map(stat) {
+            Some(Ok(directory)) => self.inject_into(call, &directory, &[Fault::Full]),
+            _ => Ok(()),
+        }
+    }
+
     /// Runs a call, and compares what these paths name before and after it.
-    fn run_on_names(&mut self, call: &mut Call, places: &[Place]) -> Result<i64> {
-        let paths = places.iter().map(|place| reach(call, *place)).collect::<Result<Vec<_>>>()?;
+    fn run_on_names(&mut self, call: &mut Call, paths: &[PathBuf]) -> Result<i64> {
         for directory in paths.iter().filter_map(|path| stat(path.parent()?).ok()) {
             self.await_disk(call, directory.st_dev, &[DiskCall::Name])?;
             self.inodes.touch(&directory, self.date());
+        }
+        if let [sources @ .., new] = paths
+            && !matches!(call.number, Sysno::rmdir | Sysno::unlink | Sysno::unlinkat)
+            && sources.iter().all(|source| lstat(source).is_ok())
+        {
+            self.inject_creation(call, new)?;
         }
         let Some(mirror) = self.mirror() else { return call.run() };
         let before: Vec<_> = paths.iter().filter_map(|path| Some((path, mirror.slot(path)?, node(path)))).collect();
@@ -51,26 +92,29 @@ impl Tracer {
 
     pub(super) fn change_names(&mut self, call: &mut Call) -> Result<Step> {
         let places: &[Place] = match call.number {
-            Sysno::mkdir | Sysno::rmdir | Sysno::unlink => &[(None, 0)],
-            Sysno::mkdirat | Sysno::unlinkat => &[(Some(0), 1)],
+            Sysno::mkdir | Sysno::mknod | Sysno::rmdir | Sysno::unlink => &[(None, 0)],
+            Sysno::mkdirat | Sysno::mknodat | Sysno::unlinkat => &[(Some(0), 1)],
             Sysno::symlink => &[(None, 1)],
             Sysno::symlinkat => &[(Some(1), 2)],
             Sysno::link | Sysno::rename => &[(None, 0), (None, 1)],
             _ => &[(Some(0), 1), (Some(2), 3)],
         };
-        self.run_on_names(call, places).map(Step::Answer)
+        let paths = places.iter().map(|place| reach(call, *place)).collect::<Result<Vec<_>>>()?;
+        self.run_on_names(call, &paths).map(Step::Answer)
     }
 
     pub(super) fn open(&mut self, call: &mut Call) -> Result<Step> {
         let (place, flags) = match call.number {
             Sysno::open => ((None, 0), call.int(1)),
             Sysno::creat => ((None, 0), libc::O_CREAT | libc::O_TRUNC),
+            Sysno::openat2 => ((Some(0), 1), call.tracee.read_u32(call.args[2])? as i32),
             _ => ((Some(0), 1), call.int(2)),
         };
         let fd = if flags & libc::O_CREAT == 0 {
             call.path(place.1).and_then(|_| call.run())?
         } else {
-            self.run_on_names(call, &[place])?
+            let path = reach(call, place).map(|path| follow(call, path))?;
+            self.run_on_names(call, &[path])?
         };
         if fd >= 0 && flags & libc::O_TRUNC != 0 {
             self.resized(&self.descriptor(call, fd as i32)?.status);
@@ -79,11 +123,39 @@ impl Tracer {
     }
 
     pub(super) fn set_times(&mut self, call: &mut Call) -> Result<Step> {
-        let file =
-            if call.args[1] == 0 { Ok(self.first_descriptor(call)?.status) } else { stat(&reach(call, (Some(0), 1))?) };
-        let result = call.run()?;
+        let (path, times) = match call.number {
+            Sysno::utime | Sysno::utimes => (reach(call, (None, 0))?, call.args[1]),
+            _ if call.args[1] == 0 => (reach_descriptor(call), call.args[2]),
+            _ => (reach(call, (Some(0), 1))?, call.args[2]),
+        };
+        let (result, has_flags) = (call.run()?, call.number == Sysno::utimensat);
+        let file = if has_flags && call.int(3) & libc::AT_SYMLINK_NOFOLLOW != 0 { lstat(&path) } else { stat(&path) };
         if let (0, Ok(file)) = (result, file) {
-            self.inodes.touch(&file, self.date());
+            // The last word of the two times can stand for the present, or for no change.
+            let wish = match times {
+                0 => libc::UTIME_NOW,
+                _ if has_flags => call.tracee.read_words::<4>(times)?[3] as i64,
+                _ => 0,
+            };
+            match wish {
+                libc::UTIME_OMIT => {}
+                libc::UTIME_NOW => self.inodes.touch(&file, self.date()),
+                _ => self.inodes.touch(&file, Duration::new(file.st_mtime.max(0) as u64, file.st_mtime_nsec as u32)),
+            }
+        }
+        Ok(Step::Answer(result))
+    }
+
+    pub(super) fn change_attributes(&mut self, call: &mut Call) -> Result<Step> {
+        let path = match call.number {
+            Sysno::fsetxattr | Sysno::fremovexattr => reach_descriptor(call),
+            _ => reach(call, (None, 0))?,
+        };
+        let Ok(file) = stat(&path) else { return call.run().map(Step::Answer) };
+        self.await_disk(call, file.st_dev, &[DiskCall::Name])?;
+        let result = call.run()?;
+        if let Some(mirror) = self.mirror_of(file.st_dev) {
+            mirror.record_attributes(file.st_ino, &path)?;
         }
         Ok(Step::Answer(result))
     }
@@ -96,72 +168,53 @@ impl Tracer {
     }
 
     pub(super) fn resize(&mut self, call: &mut Call) -> Result<Step> {
-        let path = (call.number == Sysno::truncate).then(|| reach(call, (None, 0))).transpose()?;
-        let look = |tracer: &Self, call: &mut Call| -> Result<FileStat> {
-            Ok(if let Some(path) = &path { stat(path)? } else { tracer.first_descriptor(call)?.status })
-        };
-        let (before, allocates) = (look(self, call)?, call.number == Sysno::fallocate);
-        let (start, end) =
-            if allocates { (call.args[2], call.args[2].saturating_add(call.args[3])) } else { (0, call.args[1]) };
-        let mut args = call.args;
-        if self.mirror_of(before.st_dev).is_some() {
-            self.await_disk(call, before.st_dev, &[DiskCall::Write])?;
-            self.inject_write(call, &before, check_len(end)? > before.st_size as u64 && allocates)?;
-            // The last byte gives the file the same length and contents, and leaves a hole that takes no memory.
-            if allocates && call.int(1) == 0 && start < end {
-                (args[2], args[3]) = (end - 1, 1);
-            }
-        }
-        let result = call.run_as(call.number, args)?;
+        let path = if call.number == Sysno::truncate { reach(call, (None, 0))? } else { reach_descriptor(call) };
+        let Ok(before) = stat(&path) else { return call.run().map(Step::Answer) };
+        self.await_disk(call, before.st_dev, &[DiskCall::Write])?;
+        self.inject_into(call, &before, &[Fault::Write])?;
+        let result = call.run()?;
         if result == 0 {
-            self.resized(&look(self, call)?);
-            let hole = end.min(before.st_size as u64).saturating_sub(start);
-            let punches = allocates && call.int(1) & libc::FALLOC_FL_PUNCH_HOLE != 0 && hole > 0;
-            if let Some(mirror) = self.mirror_of(before.st_dev).filter(|_| punches) {
-                mirror.write(before.st_ino, start as usize, vec![0; hole as usize], false);
-            }
+            self.resized(&stat(&path)?);
         }
         Ok(Step::Answer(result))
     }
 
-    pub(super) fn sync(&mut self, call: &mut Call) -> Result<Step> {
-        if let Some(wait) = self.stall(call) {
-            return Ok(Step::Park(wait));
-        }
-        let synced = match call.number {
-            Sysno::sync => self.mirror().map(|mirror| (mirror.device, None)),
-            Sysno::syncfs => Some((self.first_descriptor(call)?.status.st_dev, None)),
-            Sysno::msync => {
-                let place = shared_place(call.tracee, call.args[0])?.filter(|_| call.int(2) & libc::MS_SYNC != 0);
-                place.map(|place| (place.device, Some(place.inode)))
+    /// `fallocate`. A file system in memory cannot zero a range, so that is a hole and then an allocation.
+    pub(super) fn allocate(&mut self, call: &mut Call) -> Result<Step> {
+        const PUNCH: i32 = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+        let (file, mode, [fd, _, start, len, ..]) = (self.first_descriptor(call)?, call.int(1), call.args);
+        let (before, end) = (file.status, start.saturating_add(len));
+        let (clears, allocates) = match mode & !FALLOC_FL_KEEP_SIZE {
+            _ if len == 0 || i64::try_from(end).is_err() || !file.is(libc::S_IFREG) => {
+                return call.run().map(Step::Answer);
             }
-            _ => {
-                let file = self.first_descriptor(call)?.status;
-                Some((file.st_dev, Some(file.st_ino)))
-            }
+            0 => (false, true),
+            FALLOC_FL_ZERO_RANGE => (true, true),
+            _ if mode == PUNCH => (true, false),
+            _ => return Err(Errno::EOPNOTSUPP.into()),
         };
-        let synced = synced.filter(|(device, _)| self.mirror_of(*device).is_some());
-        if let Some((device, _)) = synced {
-            self.await_disk(call, device, &[DiskCall::Sync])?;
-        }
-        // These two would write to the disks of the machine, so the kernel does not get them.
-        let result = if matches!(call.number, Sysno::sync | Sysno::syncfs) { 0 } else { call.run()? };
-        if let (0, Some((_, inode))) = (result, synced) {
-            inode.map_or(Ok(()), |inode| self.inject(call, &[Fault::Sync, Fault::Drop], inode))?;
-            self.mirror().expect("it has the file").sync(inode)?;
-        }
-        Ok(Step::Answer(result))
-    }
-
-    pub(super) fn map(&mut self, call: &mut Call) -> Result<Step> {
-        let address = call.run()?;
-        let is_shared_file = call.int(3) & (libc::MAP_SHARED | libc::MAP_ANONYMOUS) == libc::MAP_SHARED;
-        if address >= 0 && is_shared_file && call.int(2) & libc::PROT_WRITE != 0 {
-            let file = self.descriptor(call, call.int(4))?;
-            if let Some(mirror) = self.mirror_of(file.status.st_dev) {
-                mirror.map(file.status.st_ino, &file.fd)?;
+        self.await_disk(call, before.st_dev, &[DiskCall::Write])?;
+        let takes_space = allocates && end > before.st_size as u64;
+        self.inject_into(call, &before, if takes_space { &[Fault::Write, Fault::Full] } else { &[Fault::Write] })?;
+        let mut result = 0;
+        if clears {
+            let cleared =
+                data_ranges(&file.reopen()?, start as usize..end as usize).doing("find the data of a file")?;
+            result = call.run_with(1, PUNCH as u64)?;
+            if let (0, Some(mirror)) = (result, self.mirror_of(before.st_dev)) {
+                for range in cleared {
+                    mirror.write(before.st_ino, range.start, vec![0; range.len()], false);
+                }
             }
         }
-        Ok(Step::Answer(address))
+        if allocates && result == 0 {
+            // The last byte gives the file the same length and contents.
+            let len = if len > MAX_ALLOCATED { 1 } else { len };
+            result = call.run_as(call.number, [fd, (mode & FALLOC_FL_KEEP_SIZE) as u64, end - len, len, 0, 0])?;
+        }
+        if result == 0 {
+            self.resized(&fstat(&file.fd)?);
+        }
+        Ok(Step::Answer(result))
     }
 }

@@ -1,12 +1,15 @@
 //! The treatment of each system call. A call that is on no list ends the run, because it might not repeat.
 
 mod clock;
+mod file_io;
 mod files;
 mod futex;
 mod machine;
+mod mappings;
 mod procfs;
 mod sockets;
 mod status;
+mod syncs;
 mod timers;
 mod transfer;
 mod waiting;
@@ -20,6 +23,7 @@ pub(super) use self::clock::{BEGINNING, UPTIME};
 pub(super) use self::futex::Futex;
 pub(super) use self::sockets::Sockets;
 pub(super) use self::status::Inodes;
+pub(super) use self::syncs::RunningSync;
 pub(super) use self::timers::Timers;
 use super::call::Call;
 use super::descriptors::Descriptor;
@@ -29,7 +33,7 @@ use crate::error::Context;
 /// These concern only the caller, and repeat by themselves. They make no stop, and are not in the film.
 #[rustfmt::skip]
 pub(super) const UNSEEN: &[Sysno] = &[
-    brk, madvise, mprotect, mremap, arch_prctl, set_robust_list, set_tid_address,
+    brk, madvise, mremap, arch_prctl, set_robust_list, set_tid_address,
     rt_sigaction, rt_sigprocmask, rt_sigreturn, sigaltstack, getpid, gettid, getuid, geteuid, getgid, getegid,
 ];
 
@@ -62,8 +66,8 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         pause | rt_sigsuspend => Tracer::pause,
         rt_sigtimedwait => Tracer::await_signal,
 
-        read | readv | pread64 | preadv | recvfrom | recvmsg => Tracer::read,
-        write | writev | pwrite64 | pwritev | sendto | sendmsg => Tracer::write,
+        read | readv | pread64 | preadv | preadv2 | recvfrom | recvmsg => Tracer::read,
+        write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg => Tracer::write,
         poll | ppoll => Tracer::poll,
         select | pselect6 => Tracer::select,
         epoll_wait | epoll_pwait => Tracer::epoll,
@@ -78,13 +82,17 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         getsockname | getpeername => Tracer::socket_name,
         getsockopt | setsockopt => Tracer::socket_option,
 
-        open | openat | creat => Tracer::open,
+        open | openat | openat2 | creat => Tracer::open,
         mkdir | mkdirat | rmdir | unlink | unlinkat | link | linkat | symlink | symlinkat | rename | renameat
-        | renameat2 => Tracer::change_names,
-        truncate | ftruncate | fallocate => Tracer::resize,
-        fsync | fdatasync | msync | sync | syncfs => Tracer::sync,
+        | renameat2 | mknod | mknodat => Tracer::change_names,
+        truncate | ftruncate => Tracer::resize,
+        fallocate => Tracer::allocate,
+        fsync | fdatasync | msync | sync | syncfs | sync_file_range => Tracer::sync,
         mmap => Tracer::map,
-        utimensat => Tracer::set_times,
+        mprotect => Tracer::protect,
+        mincore => Tracer::residency,
+        setxattr | lsetxattr | fsetxattr | removexattr | lremovexattr | fremovexattr => Tracer::change_attributes,
+        utime | utimes | futimesat | utimensat => Tracer::set_times,
         stat | lstat | fstat | newfstatat => Tracer::stat,
         statx => Tracer::statx,
         statfs | fstatfs => Tracer::statfs,
@@ -94,9 +102,10 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         getcpu | sched_getaffinity | sched_setaffinity | sched_yield | getpriority | setpriority | sysinfo
         | getrusage | times => Tracer::machine,
 
-        access | chdir | chmod | chown | lchown | mknod | readlink | utime | utimes | getxattr | lgetxattr
-        | listxattr | llistxattr | setxattr | lsetxattr | removexattr => return Some(Treatment::Real(Some(0))),
-        faccessat | faccessat2 | fchmodat | fchownat | mknodat | readlinkat | inotify_add_watch => {
+        access | chdir | chmod | chown | lchown | readlink | getxattr | lgetxattr | listxattr | llistxattr => {
+            return Some(Treatment::Real(Some(0)));
+        }
+        faccessat | faccessat2 | fchmodat | fchownat | readlinkat | inotify_add_watch => {
             return Some(Treatment::Real(Some(1)));
         }
         dup
@@ -113,10 +122,8 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | umask
         | fgetxattr
         | flistxattr
-        | fsetxattr
         | fadvise64
         | readahead
-        | sync_file_range
         | memfd_create
         | epoll_create
         | epoll_create1
@@ -166,10 +173,11 @@ fn treatment(number: Sysno) -> Option<Treatment> {
             return Some(Treatment::Real(None));
         }
 
-        rseq | clone3 | openat2 | fchmodat2 | epoll_pwait2 | preadv2 | pwritev2 | sendmmsg | recvmmsg | sendfile
-        | splice | copy_file_range | io_uring_setup | io_setup | pidfd_open | timer_create | mincore
-        | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open | userfaultfd | ioprio_set
-        | ioprio_get | sched_setscheduler => return Some(Treatment::Refused),
+        rseq | clone3 | fchmodat2 | epoll_pwait2 | sendmmsg | recvmmsg | sendfile | splice | copy_file_range
+        | io_uring_setup | io_setup | pidfd_open | timer_create | get_mempolicy | set_mempolicy | mbind
+        | pkey_alloc | perf_event_open | userfaultfd | ioprio_set | ioprio_get | sched_setscheduler => {
+            return Some(Treatment::Refused);
+        }
         _ => return UNSEEN.contains(&number).then_some(Treatment::Unseen),
     }))
 }
@@ -191,6 +199,9 @@ impl Tracer {
     pub(super) fn attempt(&mut self, call: &mut Call) -> Result<Step> {
         if let Some(mirror) = &mut self.hosts[self.host].mirror {
             mirror.call = self.film.calls + 1;
+        }
+        if let Some(running) = call.sync.take() {
+            return self.resume_sync(call, running);
         }
         if matches!(call.number, signalfd | signalfd4) {
             self.job(call.tracee).has_signalfd = true;

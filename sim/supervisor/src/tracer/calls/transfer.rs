@@ -18,9 +18,8 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Descriptor;
-use super::files::check_len;
 use crate::error::Context;
-use crate::run::DiskCall;
+use crate::kernel::Tracee;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
 use crate::tracer::{Call, Result, Step, Tracer, failure};
@@ -36,25 +35,32 @@ const SHOWN: usize = 40;
 const MAX_PROXIED: u64 = 64 << 10;
 
 /// The addresses and lengths of the memory that a call reads or fills.
-struct Buffers(Vec<[u64; 2]>);
+pub struct Buffers(pub Vec<[u64; 2]>);
 
 impl Buffers {
-    fn of(call: &Call) -> Result<Self> {
+    pub fn of(call: &Call) -> Result<Self> {
         let [list, count] = match call.number {
-            Sysno::readv | Sysno::preadv | Sysno::writev | Sysno::pwritev => [call.args[1], call.int(2) as u64],
+            Sysno::readv | Sysno::preadv | Sysno::preadv2 | Sysno::writev | Sysno::pwritev | Sysno::pwritev2 => {
+                [call.args[1], call.int(2) as u64]
+            }
             Sysno::recvmsg | Sysno::sendmsg => {
                 call.tracee.read_words(call.args[1]).map(|[_, _, list, count]| [list, count])?
             }
             _ => return Ok(Self(vec![[call.args[1], call.args[2]]])),
         };
+        Self::listed(call.tracee, list, count)
+    }
+
+    /// Those of an array of `iovec`.
+    pub fn listed(tracee: Tracee, list: u64, count: u64) -> Result<Self> {
         if count > libc::UIO_MAXIOV as u64 {
             return Err(Errno::EINVAL.into());
         }
-        let bytes = call.tracee.read(list, 16 * count as usize)?;
+        let bytes = tracee.read(list, 16 * count as usize)?;
         Ok(Self(bytes.as_chunks().0.as_chunks().0.iter().map(|words| words.map(u64::from_ne_bytes)).collect()))
     }
 
-    fn len(&self) -> u64 {
+    pub fn len(&self) -> u64 {
         self.0.iter().fold(0, |sum, [_, len]| sum.saturating_add(*len))
     }
 
@@ -67,18 +73,18 @@ impl Buffers {
         })
     }
 
-    fn read(&self, call: &Call, count: usize) -> Result<Vec<u8>> {
+    pub fn read(&self, tracee: Tracee, count: usize) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         for &[address, len] in &self.0 {
-            bytes.append(&mut call.tracee.read(address, (count - bytes.len()).min(len as usize))?);
+            bytes.append(&mut tracee.read(address, (count - bytes.len()).min(len as usize))?);
         }
         Ok(bytes)
     }
 
-    fn fill(&self, call: &Call, mut bytes: &[u8]) -> Result<()> {
+    pub fn fill(&self, tracee: Tracee, mut bytes: &[u8]) -> Result<()> {
         for &[address, len] in &self.0 {
             let (part, rest) = bytes.split_at(bytes.len().min(len as usize));
-            call.tracee.write(address, part)?;
+            tracee.write(address, part)?;
             bytes = rest;
         }
         Ok(())
@@ -90,16 +96,21 @@ impl Call {
         match self.number {
             Sysno::sendto | Sysno::recvfrom => self.int(3),
             Sysno::sendmsg | Sysno::recvmsg => self.int(2),
+            _ if self.options() & libc::RWF_NOWAIT != 0 => libc::MSG_DONTWAIT,
             _ => 0,
         }
     }
 
     /// `None` if the call uses the position of its descriptor.
-    fn offset(&self) -> Option<u64> {
-        matches!(self.number, Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev).then_some(self.args[3])
+    pub(super) fn offset(&self) -> Option<u64> {
+        match self.number {
+            Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev => Some(self.args[3]),
+            Sysno::preadv2 | Sysno::pwritev2 if self.args[3] != u64::MAX => Some(self.args[3]),
+            _ => None,
+        }
     }
 
-    fn show(&mut self, bytes: &[u8]) {
+    pub(super) fn show(&mut self, bytes: &[u8]) {
         let start = bytes[..bytes.len().min(SHOWN)].escape_ascii();
         let offset = self.offset().map(|offset| format!(", at {offset}")).unwrap_or_default();
         write!(self.detail, ", \"{start}\" {:016x}{offset}", xxh3_64(bytes)).expect("a text grows");
@@ -115,7 +126,7 @@ impl Descriptor {
         Ok(call.message_flags() & libc::MSG_DONTWAIT == 0 && !self.flags()?.contains(OFlag::O_NONBLOCK))
     }
 
-    fn position(&self) -> Result<u64> {
+    pub(super) fn position(&self) -> Result<u64> {
         Ok(lseek(&self.fd, 0, Whence::SeekCur)? as u64)
     }
 
@@ -206,22 +217,21 @@ impl Tracer {
         let file = self.first_descriptor(call)?;
         if file.is(S_IFCHR) && RANDOM_DEVICES.contains(&file.status.st_rdev) {
             let count = call.run()?;
-            Buffers::of(call)?.fill(call, &self.random_bytes(call.tracee, count.max(0) as usize))?;
+            Buffers::of(call)?.fill(call.tracee, &self.random_bytes(call.tracee, count.max(0) as usize))?;
             return Ok(Step::Answer(count));
         }
         if let Some(text) = self.imitated_file(&file)? {
             let (buffers, start) = (Buffers::of(call)?, call.offset().map_or_else(|| file.position(), Ok)?);
             let rest = text.as_bytes().get(start as usize..).unwrap_or_default();
             let count = buffers.len().min(rest.len() as u64) as i64;
-            buffers.fill(call, rest)?;
+            buffers.fill(call.tracee, rest)?;
             if call.offset().is_none() {
                 lseek(&file.fd, count, Whence::SeekCur)?;
             }
             return Ok(Step::Answer(count));
         }
         if file.is(S_IFREG) {
-            self.await_disk(call, file.status.st_dev, &[DiskCall::Read])?;
-            return call.run().map(Step::Answer);
+            return self.read_file(call, &file);
         }
         let wants_all = call.message_flags() & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL
             && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
@@ -272,33 +282,8 @@ impl Tracer {
             mirror.print(&printed)?;
         }
         if let Step::Answer(count @ 1..) = step {
-            call.show(&buffers.read(call, count as usize)?);
+            call.show(&buffers.read(call.tracee, count as usize)?);
         }
         Ok(step)
-    }
-
-    fn write_file(&mut self, call: &mut Call, file: &Descriptor, buffers: &Buffers) -> Result<Step> {
-        if let Some(wait) = self.stall(call) {
-            return Ok(Step::Park(wait));
-        }
-        let (inode, len, flags) = (file.status.st_ino, file.status.st_size as u64, file.flags()?);
-        let offset =
-            if flags.contains(OFlag::O_APPEND) { len } else { call.offset().map_or_else(|| file.position(), Ok)? };
-        if self.mirror_of(file.status.st_dev).is_some() {
-            let kinds: &[_] =
-                if flags.contains(OFlag::O_DSYNC) { &[DiskCall::Write, DiskCall::Sync] } else { &[DiskCall::Write] };
-            self.await_disk(call, file.status.st_dev, kinds)?;
-            self.inject_write(call, &file.status, check_len(offset.saturating_add(buffers.len()))? > len)?;
-        }
-        self.inodes.touch(&file.status, self.date());
-        let count = call.run()?;
-        if count > 0 {
-            let data = buffers.read(call, count as usize)?;
-            call.show(&data);
-            if let Some(mirror) = self.mirror_of(file.status.st_dev) {
-                mirror.write(inode, offset as usize, data, flags.contains(OFlag::O_DSYNC));
-            }
-        }
-        Ok(Step::Answer(count))
     }
 }
