@@ -38,7 +38,7 @@ impl Undone for Remarks {
 }
 
 impl Run {
-    /// Plays a failure a second time. A program can escape the supervisor, for example by `rdrand`.
+    /// Plays a failure a second time. A program can escape the supervisor, for example by `rdrand` in code that it unpacks.
     pub fn confirmed(scenario: &Scenario) -> Self {
         let Self { mut report, timeline } = Self::once(scenario, None);
         if !report.outcome.is_pass() {

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `kernel` | safe functions around the system calls that need `unsafe` |
 //! | `contents`, `tree`, `recording` | a file and a directory as data, and the changes that a run has made to them |
+//! | `processor` | the one processor that programs see, and what the supervisor knows about machine code |
 //! | `run`, `film` | what a run gets and gives, and the list of its calls |
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
@@ -32,6 +33,7 @@ mod crash;
 mod error;
 mod film;
 mod kernel;
+mod processor;
 mod recording;
 mod run;
 mod sandbox;

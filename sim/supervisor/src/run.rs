@@ -74,7 +74,7 @@ pub enum Ending {
     TimeIsUp,
     /// All threads wait, and none has a deadline.
     Stuck(Vec<String>),
-    /// This thread makes no system call, so no other one can run.
+    /// This thread makes no system call. It computes, so that no other one can run, or waits in a loop that nothing ends.
     Spins(String),
     /// The supervisor cannot imitate this.
     Unsupported(String),
@@ -96,7 +96,7 @@ impl fmt::Display for Ending {
             Self::Stuck(threads) => write!(f, "all its threads wait for ever: {}", threads.join(", ")),
             Self::Spins(thread) => write!(
                 f,
-                "{thread} makes no system call, so the supervisor cannot switch to another thread. \
+                "{thread} makes no system call, and may be in an endless loop. \
                  If it only computes, raise --spin-limit"
             ),
             Self::Unsupported(what) => write!(f, "the supervisor does not support {what}"),

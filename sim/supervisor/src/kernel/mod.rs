@@ -7,11 +7,13 @@
 
 pub mod attributes;
 pub mod clock_page;
+mod registers;
 mod tracee;
 pub mod vdso;
 
 use std::mem::offset_of;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -21,6 +23,7 @@ use nix::sys::socket::{AddressFamily, SockFlag, SockType, socket};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+pub use registers::{Registers, general_register};
 pub use tracee::{Status, Tracee};
 
 fn done(result: impl Into<i64>) -> nix::Result<()> {
@@ -61,17 +64,26 @@ pub fn start_loopback() -> nix::Result<()> {
     done(unsafe { libc::ioctl(socket.as_raw_fd(), libc::SIOCSIFFLAGS as _, request.as_mut_ptr()) })
 }
 
-/// From now on, a call that waits fails with EINTR once a second.
-pub fn interrupt_each_second() -> nix::Result<()> {
+/// From now on, a call that waits fails with EINTR once in each period.
+pub fn interrupt_each(period: Duration) -> nix::Result<()> {
     extern "C" fn nothing(_: i32) {}
     // SAFETY: The handler does nothing.
     unsafe {
         sigaction(Signal::SIGALRM, &SigAction::new(SigHandler::Handler(nothing), SaFlags::empty(), SigSet::empty()))
     }?;
     SigSet::empty().thread_set_mask()?;
-    let second = libc::timeval { tv_sec: 1, tv_usec: 0 };
-    let timer = libc::itimerval { it_interval: second, it_value: second };
+    let period = libc::timeval { tv_sec: period.as_secs() as i64, tv_usec: period.subsec_micros().into() };
+    let timer = libc::itimerval { it_interval: period, it_value: period };
     done(unsafe { libc::syscall(libc::SYS_setitimer, libc::ITIMER_REAL, &raw const timer, 0_u64) })
+}
+
+pub fn cpu_time(process: Pid) -> nix::Result<Duration> {
+    let (mut clock, mut time) = (0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    match unsafe { libc::clock_getcpuclockid(process.as_raw(), &raw mut clock) } {
+        0 => done(unsafe { libc::clock_gettime(clock, &raw mut time) })?,
+        error => return Err(Errno::from_raw(error)),
+    }
+    Ok(Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
 }
 
 /// Lets the next program inherit no ignored signal, and no descriptor but the first three.

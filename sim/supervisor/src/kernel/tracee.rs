@@ -9,10 +9,13 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::ptrace;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
-use super::done;
+use super::{Registers, done};
+
+const LONGEST_INSTRUCTION: usize = 15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tracee(pub Pid);
@@ -52,6 +55,48 @@ impl Tracee {
     /// Lets it go on with a signal, or with none for 0.
     pub fn resume(self, signal: i32) -> nix::Result<()> {
         done(unsafe { libc::ptrace(libc::PTRACE_CONT, self.0.as_raw(), 0_u64, i64::from(signal)) })
+    }
+
+    /// Like [`Tracee::resume`], but it stops with SIGTRAP after one instruction, or at the start of the signal's handler.
+    pub fn step(self, signal: i32) -> nix::Result<()> {
+        done(unsafe { libc::ptrace(libc::PTRACE_SINGLESTEP, self.0.as_raw(), 0_u64, i64::from(signal)) })
+    }
+
+    pub fn send(self, signal: i32) -> nix::Result<()> {
+        done(unsafe { libc::syscall(libc::SYS_tkill, self.0.as_raw(), signal) })
+    }
+
+    pub fn registers(self) -> nix::Result<Registers> {
+        ptrace::getregs(self.0)
+    }
+
+    pub fn set_registers(self, registers: &Registers) -> nix::Result<()> {
+        ptrace::setregs(self.0, *registers)
+    }
+
+    /// For a thread with SIGSEGV: the address within its next instruction that it had no right to use, if that is the cause.
+    pub fn refused_fetch(self) -> nix::Result<Option<u64>> {
+        const SEGV_ACCERR: i32 = 2;
+        let (signal, start) = (ptrace::getsiginfo(self.0)?, self.registers()?.rip);
+        // SAFETY: With this code, the union holds an address.
+        let address = (signal.si_code == SEGV_ACCERR).then(|| unsafe { signal.si_addr() } as u64);
+        Ok(address.filter(|address| address.wrapping_sub(start) < LONGEST_INSTRUCTION as u64))
+    }
+
+    /// Enough bytes for any instruction, or fewer where the memory ends.
+    pub fn read_code(self, address: u64) -> Vec<u8> {
+        (1..=LONGEST_INSTRUCTION).rev().find_map(|len| self.read(address, len).ok()).unwrap_or_default()
+    }
+
+    /// Changes a byte if it has the old value, even in read-only memory. The process gets a private copy of that page.
+    pub fn replace_code(self, address: u64, old: u8, new: u8) -> nix::Result<()> {
+        let (start, position) = (address & !7, address as usize & 7);
+        let mut word = ptrace::read(self.0, start as _)?.to_ne_bytes();
+        if word[position] != old || old == new {
+            return Ok(());
+        }
+        word[position] = new;
+        ptrace::write(self.0, start as _, i64::from_ne_bytes(word))
     }
 
     /// Sets the blocked signals, and returns those from before.

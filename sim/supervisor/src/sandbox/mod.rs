@@ -47,6 +47,8 @@ pub fn isolate<T: Serialize + DeserializeOwned>(
     trace: impl FnOnce() -> Result<T, Error>,
 ) -> Result<T, Error> {
     use CloneFlags as F;
+    crate::processor::model::check_machine()?;
+    crate::processor::cache::open();
     let namespaces =
         F::CLONE_NEWUSER | F::CLONE_NEWPID | F::CLONE_NEWNS | F::CLONE_NEWNET | F::CLONE_NEWIPC | F::CLONE_NEWUTS;
     let (mut reader, mut writer) = std::io::pipe().doing("create a pipe")?;

@@ -20,7 +20,7 @@ use crate::error::Context;
 use crate::kernel::{Status, Tracee};
 
 /// The code segment of programs with 64 bits.
-const LONG_MODE: u64 = 0x33;
+pub const LONG_MODE: u64 = 0x33;
 
 pub struct Call {
     pub tracee: Tracee,

@@ -154,9 +154,11 @@ impl Tracer {
         call.run_as(Sysno::close, [fd, 0, 0, 0, 0, 0]).map(drop)
     }
 
-    /// The kernel gives each new program 16 random bytes, and a way to the real clock.
+    /// The kernel gives each new program 16 random bytes, a way to the real clock, and the real processor.
     pub(super) fn prepare_program(&mut self, tracee: Tracee) -> super::Result<()> {
         self.programs.insert(std::fs::read_link(tracee.proc("exe")).doing("look at a new program")?);
+        super::instructions::fix_processor(tracee)?;
+        self.process(tracee.0).generated_code = Default::default();
         let vector = std::fs::read(tracee.proc("auxv")).doing("look at a new program")?;
         for entry in vector.as_chunks::<8>().0.as_chunks::<2>().0 {
             match entry.map(u64::from_ne_bytes) {

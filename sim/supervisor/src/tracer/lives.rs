@@ -28,6 +28,8 @@ impl Thread {
             host,
             key,
             children: 0,
+            hardware_draws: 0,
+            hints: Default::default(),
             held_until: None,
             call: None,
             wait: None,
@@ -46,7 +48,7 @@ impl Tracer {
     pub(super) fn add_thread(&mut self, tracee: Tracee, thread: Thread, slow_vdso: Option<u64>) -> Result<()> {
         if tracee.0 == thread.process {
             let descriptors = DescriptorCache::of(tracee.0).doing("reach the files of a process")?;
-            self.processes.insert(tracee.0, Process { descriptors, slow_vdso });
+            self.processes.insert(tracee.0, Process { descriptors, slow_vdso, generated_code: Default::default() });
         }
         self.threads.insert(tracee, thread);
         Ok(())
@@ -89,6 +91,9 @@ impl Tracer {
         let thread =
             self.thread(call.tracee).child(if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process });
         self.add_thread(child, thread, self.processes[&call.process].slow_vdso)?;
+        if flags & libc::CLONE_THREAD == 0 {
+            self.process(child.0).generated_code = self.processes[&call.process].generated_code.clone();
+        }
         self.thread(call.tracee).wait = is_vfork.then_some(Wait { until: Until::Detached(child), deadline: None });
         Ok(Step::Continued(child.0.as_raw().into()))
     }

@@ -20,16 +20,22 @@
 //! | `network` | carries the connections between hosts |
 //! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
 //! | `single` | the owner for `sim exec` and `sim crash` |
+//! | `instructions`, `generated`, `frames` | show the fixed processor to code from files, to generated code, and to handlers |
+//! | `spinning`, `stepping` | park a thread that waits in a loop, and move a thread between its calls |
 //! | `watchdog` | notices a thread that does not come back |
 
 mod call;
 mod calls;
 mod descriptors;
 mod disk;
+mod frames;
+mod generated;
 mod host;
 mod housekeeping;
+mod instructions;
 mod launch;
 mod lives;
+mod mappings;
 mod maps;
 mod mirror;
 mod network;
@@ -37,6 +43,8 @@ mod output;
 mod schedule;
 mod signals;
 mod single;
+mod spinning;
+mod stepping;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -51,6 +59,7 @@ use self::call::Call;
 pub use self::calls::treatments;
 use self::calls::{Inodes, Sockets, Timers, UPTIME};
 use self::descriptors::DescriptorCache;
+use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
 pub use self::launch::Launch;
 pub use self::mirror::Mirror;
@@ -59,6 +68,7 @@ pub use self::output::Keep;
 use self::output::Output;
 use self::schedule::{Schedule, Wait};
 pub use self::single::{DOWNTIME, trace};
+use self::spinning::{Hints, Spinner};
 use self::watchdog::Watchdog;
 use crate::error::{Context, Error};
 use crate::film::Film;
@@ -113,6 +123,7 @@ pub struct Tracer {
     hidden_inodes: Inodes,
     clock_page: &'static ClockPage,
     watchdog: Watchdog,
+    spinners: BTreeMap<Tracee, Spinner>,
 }
 
 /// Why the tracer has returned to its owner.
@@ -155,6 +166,7 @@ struct Process {
     descriptors: DescriptorCache,
     /// The address of its vDSO, until the program first reads the clock.
     slow_vdso: Option<u64>,
+    generated_code: GeneratedCode,
 }
 
 struct Thread {
@@ -164,9 +176,12 @@ struct Thread {
     /// It stands for the thread's descent within its job. Unlike the thread's number, it does not depend on other jobs.
     key: u64,
     children: u64,
+    /// How many random numbers it has taken from the processor.
+    hardware_draws: u64,
+    hints: Hints,
     /// It does not get the processor before this time, whatever it waits for.
     held_until: Option<Duration>,
-    /// The call before which it stands. `None` if it is new, or has just started another one.
+    /// The call before which it stands. `None` if it is new, spins, or has just started another one.
     call: Option<Box<Call>>,
     wait: Option<Wait>,
     /// How many turns it has had. With the key, that names its random choices.
@@ -242,6 +257,7 @@ enum Topic {
     FailingDisk,
     Network,
     SlowSync,
+    HardwareRandom,
 }
 
 impl Tracer {
@@ -269,6 +285,7 @@ impl Tracer {
             hidden_inodes: Inodes::new()?,
             clock_page: ClockPage::create().doing("share the clock")?,
             watchdog: Watchdog::start(settings.spin_limit)?,
+            spinners: BTreeMap::new(),
         })
     }
 
@@ -278,6 +295,7 @@ impl Tracer {
             if let Some(notice) = self.notices.pop_front() {
                 return Ok(Stop::Notice(notice));
             }
+            self.wake_spinners();
             match self.next_thread(deadline)? {
                 Some(tracee) => self.turn(tracee)?,
                 None => return Ok(if self.time < deadline { Stop::Idle } else { Stop::Deadline }),
@@ -361,18 +379,21 @@ impl Tracer {
     fn run_to_call(&mut self, tracee: Tracee) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         let hides_housekeeping = self.hides_housekeeping(tracee);
+        self.check_patience(tracee)?;
         for _ in 0..MAX_STOPS_IN_A_TURN {
             self.clock_page.set(UPTIME + self.now(), self.date());
             if hides_housekeeping {
                 self.clock_page.freeze();
             }
             tracee.resume(signal).doing("resume a thread")?;
-            let status = self.watchdog.wait(tracee, None)?;
+            let status = self.await_stop(tracee)?;
             let reads = if hides_housekeeping { 0 } else { self.clock_page.reads() };
             self.counts.clock_reads += reads;
             self.time += Duration::from_micros(reads);
+            let Some(status) = status else { return Ok(()) };
             signal = match status {
                 Status::BeforeCall => {
+                    self.thread(tracee).hints.in_a_row = 0;
                     let call = Call::of(tracee, process, self.now(), self.watchdog)?;
                     if !(hides_housekeeping && call.is_housekeeping()) {
                         self.thread(tracee).call = Some(Box::new(call));
@@ -386,6 +407,6 @@ impl Tracer {
                 status => return unsupported(format!("a thread that was stopped from outside: {status:?}")),
             };
         }
-        Err(Halt::End(Ending::Spins(format!("thread {}", tracee.0))))
+        Err(watchdog::spins(tracee))
     }
 }

@@ -1,16 +1,17 @@
 //! Signals. The kernel queues and delivers them, but a parked thread does not sleep there, so the tracer has to end its wait.
 
 use nix::errno::Errno;
-use nix::libc::{self, SIGCHLD, SIGCONT, SIGKILL, SIGSEGV, SIGSTOP, SIGTTOU, SIGURG, SIGWINCH};
+use nix::libc::{self, SIGCHLD, SIGCONT, SIGILL, SIGKILL, SIGSEGV, SIGSTOP, SIGTRAP, SIGTTOU, SIGURG, SIGWINCH};
 use nix::sys::ptrace;
 use nix::unistd::{Pid, getpgid};
 use syscalls::Sysno;
 
 use super::call::Call;
+use super::frames::pad_frame;
 use super::schedule::{Until, Wait};
 use super::{Result, Step, Tracer, failure, unsupported};
 use crate::error::Context;
-use crate::kernel::Tracee;
+use crate::kernel::{Status, Tracee};
 
 /// The kernel's `ERESTARTSYS`: it repeats the call after a handler with `SA_RESTART`, and otherwise lets it fail with EINTR.
 const RESTART: i64 = -512;
@@ -26,7 +27,7 @@ pub enum Interruption {
     Returns(i64),
 }
 
-const fn bit(signal: i32) -> u64 {
+pub const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
@@ -125,17 +126,43 @@ impl Tracer {
         Ok(if self.threads.contains_key(&call.tracee) { Step::Answer(result) } else { Step::Ended })
     }
 
-    /// Returns the signal with which the thread goes on, which is 0 for none. `None` if the signal has ended its process.
+    /// Returns whether the signal came from an instruction whose work the tracer has now done.
+    fn imitate_fault(&mut self, tracee: Tracee, signal: i32) -> Result<bool> {
+        let code = || ptrace::getsiginfo(tracee.0).map(|signal| signal.si_code).doing("look at a signal");
+        match signal {
+            SIGILL if code()? > libc::SI_USER => self.imitate_instruction(tracee),
+            SIGSEGV if code()? == libc::SI_KERNEL && self.imitate_time_stamp(tracee)? => {
+                self.note_hint(tracee);
+                Ok(true)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    fn enter_handler(&mut self, tracee: Tracee, signal: i32) -> Result<Option<i32>> {
+        tracee.step(signal).doing("deliver a signal")?;
+        match self.watchdog.wait(tracee, None)? {
+            Status::Signal(SIGTRAP) => pad_frame(tracee).doing("deliver a signal")?,
+            // The stack had no room for the frame.
+            Status::Signal(fault) => return self.before_signal(tracee, fault),
+            status => return unsupported(format!("a thread that was stopped from outside: {status:?}")),
+        }
+        self.leave_generated_code(tracee).map(|()| Some(0))
+    }
+
+    /// Returns the signal with which the thread goes on, which is 0 for none. `None` if it is parked, or its process has ended.
     pub(super) fn before_signal(&mut self, tracee: Tracee, signal: i32) -> Result<Option<i32>> {
-        if signal == SIGSEGV
-            && ptrace::getsiginfo(tracee.0).doing("look at a signal")?.si_code == libc::SI_KERNEL
-            && self.imitate_time_stamp(tracee)?
-        {
-            return Ok(Some(0));
+        let signal = if signal == SIGSEGV { self.enter_generated_code(tracee)? } else { signal };
+        if signal == 0 || self.imitate_fault(tracee, signal)? {
+            self.leave_generated_code(tracee)?;
+            return Ok(self.thread(tracee).wait.is_none().then_some(0));
         }
         self.film.add(self.time, format_args!("thread {} gets signal {signal}", tracee.0));
         let Sets { caught, ignored, .. } = Sets::of(tracee)?;
-        if (caught | ignored) & bit(signal) != 0 {
+        if caught & bit(signal) != 0 {
+            return self.enter_handler(tracee, signal);
+        }
+        if ignored & bit(signal) != 0 {
             return Ok(Some(signal));
         }
         if (SIGSTOP..=SIGTTOU).contains(&signal) {

@@ -58,6 +58,9 @@ impl Tracer {
             return Ok(match self.run_until(self.limit)? {
                 Stop::Notice(Notice::Exited { exit, .. }) => exit.into(),
                 Stop::Notice(Notice::DiskFailed { .. } | Notice::Breakpoint { .. }) => continue,
+                Stop::Deadline if let Some(tracee) = self.spinners.keys().next() => {
+                    return Err(super::watchdog::spins(*tracee));
+                }
                 Stop::Deadline => Ending::TimeIsUp,
                 Stop::Idle => {
                     let calls = self.threads.values().filter_map(|thread| thread.call.as_ref());

@@ -8,6 +8,7 @@ mod cluster;
 mod crash;
 mod exec;
 mod mistakes;
+mod processor;
 mod sweep;
 
 use std::path::{Path, PathBuf};

@@ -207,6 +207,7 @@ impl Tracer {
             self.job(call.tracee).has_signalfd = true;
         }
         match treatment(call.number) {
+            _ if call.number == mmap && call.maps_private_code() => self.map_code(call),
             Some(Treatment::Imitated(imitate)) => imitate(self, call),
             Some(Treatment::Real(Some(path))) => call.path(path).and_then(|_| call.run()).map(Step::Answer),
             Some(Treatment::Real(None) | Treatment::Unseen) => call.run().map(Step::Answer),

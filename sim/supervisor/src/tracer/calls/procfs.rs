@@ -36,12 +36,7 @@ impl Tracer {
             ["sys", ..] | ["version" | "filesystems"] | [_, .., "auxv" | "cmdline" | "comm" | "environ" | "limits"] => {
                 return Ok(None);
             }
-            ["cpuinfo"] => {
-                let all = real()?;
-                let first = all.split_inclusive("\n\n").next().unwrap_or_default();
-                lines_with(first, &["processor", "vendor_id", "cpu family", "model", "flags"])
-                    + "cpu MHz\t\t: 1000.000\n\n"
-            }
+            ["cpuinfo"] => crate::processor::model::cpuinfo(),
             ["meminfo"] => format!("MemTotal: {kilobytes} kB\nMemFree: {0} kB\nMemAvailable: {0} kB\n", kilobytes / 2),
             ["loadavg"] => "0.00 0.00 0.00 1/1 1\n".into(),
             ["uptime"] => format!("{:.2} 0.00\n", (UPTIME + self.now()).as_secs_f64()),
