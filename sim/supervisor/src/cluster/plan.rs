@@ -182,7 +182,8 @@ pub enum FaultKind {
     /// Nothing gets from the first node of a pair to the second. A new connection needs both directions. The number
     /// after the last node stands for the hosts of all clients.
     Partition { cuts: Vec<(usize, usize)> },
-    /// Bytes from and to the node take up to `longest` more, and arrive in pieces with a chance of `split_ppm`.
+    /// Bytes from and to the node take up to `longest` more, and arrive in pieces with a chance of `split_ppm`. With that chance,
+    /// a datagram is lost or doubled.
     SlowNetwork { node: usize, longest: Duration, split_ppm: u32 },
     /// Resets each connection between the node and another host with this chance, once.
     Reset { node: usize, ppm: u32 },

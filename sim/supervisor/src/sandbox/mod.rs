@@ -106,7 +106,7 @@ fn enter(user: Uid, group: Gid, boot: Boot) -> Result<(), Error> {
         std::fs::write("/proc/sys/kernel/ns_last_pid", (10_000 * boot.number).to_string())
             .needing("a choice of process numbers", "The kernel needs CONFIG_CHECKPOINT_RESTORE")?;
     }
-    // The tracer has two descriptors for each connection between hosts.
+    // The tracer has two descriptors for each connection.
     let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).doing("read a limit")?;
     setrlimit(Resource::RLIMIT_NOFILE, most, most).doing("set a limit")?;
     setsid().doing("leave the terminal")?;

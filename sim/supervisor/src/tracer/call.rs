@@ -40,6 +40,8 @@ pub struct Call {
     pub may_have_signal: bool,
     /// How many bytes the earlier attempts have moved.
     pub moved: u64,
+    /// How many messages of a batch they have finished.
+    pub messages: u32,
     /// As the thread made the call.
     registers: Registers,
     /// `None` until the kernel has run something.
@@ -71,6 +73,7 @@ impl Call {
             is_woken: false,
             may_have_signal: false,
             moved: 0,
+            messages: 0,
             registers,
             last_result: None,
             is_altered: false,
@@ -108,15 +111,22 @@ impl Call {
         self.with_scratch([0; 16], |call, address| call.run_with(position, address))
     }
 
-    /// Does something while the thread's memory has these bytes. `run` gets their address.
-    pub fn with_scratch(&mut self, bytes: [u8; 16], run: impl FnOnce(&mut Self, u64) -> Result<i64>) -> Result<i64> {
+    /// Does something while the thread's memory has these bytes, which are at most 128. `run` gets their address.
+    pub fn with_scratch(
+        &mut self,
+        bytes: impl AsRef<[u8]>,
+        run: impl FnOnce(&mut Self, u64) -> Result<i64>,
+    ) -> Result<i64> {
         // The top of the stack exists for certain, but may hold what another argument points to. Below it is free memory.
         let address = self.registers.rsp.wrapping_sub(256);
-        let before = [address, address.wrapping_add(8)].map(|at| ptrace::read(self.tracee.0, at as _));
-        let before = [before[0].doing("use the stack")? as u64, before[1].doing("use the stack")? as u64];
-        self.tracee.write(address, &bytes)?;
+        let mut before = Vec::new();
+        for offset in (0..bytes.as_ref().len() as u64).step_by(8) {
+            let word = ptrace::read(self.tracee.0, address.wrapping_add(offset) as _).doing("use the stack")?;
+            before.extend(word.to_ne_bytes());
+        }
+        self.tracee.write(address, bytes.as_ref())?;
         let result = run(self, address)?;
-        self.tracee.write_words(address, before)?;
+        self.tracee.write(address, &before)?;
         Ok(result)
     }
 
@@ -132,7 +142,8 @@ impl Call {
         if self.last_result.take().is_some() {
             self.go_back()?;
         }
-        self.is_altered = number != self.number || args != self.args;
+        let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
+        self.is_altered = number.id() as u64 != orig_rax || args != [rdi, rsi, rdx, r10, r8, r9];
         if self.is_altered {
             let [rdi, rsi, rdx, r10, r8, r9] = args;
             self.set(&Registers { orig_rax: number.id() as u64, rdi, rsi, rdx, r10, r8, r9, ..self.registers })?;

@@ -17,7 +17,7 @@
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
 //! | `host` | the address, the clock and the faults of one machine |
 //! | `housekeeping` | hides the calls in which two builds of a client differ |
-//! | `network` | carries the connections between hosts |
+//! | `network` | carries the connections of TCP |
 //! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
 //! | `single` | the owner for `sim exec` and `sim crash` |
 //! | `instructions`, `generated`, `frames` | show the fixed processor to code from files, to generated code, and to handlers |
@@ -156,7 +156,7 @@ pub struct JobId(Pid);
 
 struct Job {
     output: Output,
-    /// The TCP ports on which it has listened.
+    /// The TCP ports on which it has listened, and the UDP ports that it has bound.
     ports: BTreeSet<u16>,
     has_signalfd: bool,
     hides_housekeeping: bool,

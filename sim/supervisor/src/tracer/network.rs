@@ -1,4 +1,4 @@
-//! TCP between different hosts, with the tracer in the middle.
+//! TCP, with the tracer in the middle. Within a host it takes no time, and no fault reaches it.
 //!
 //! ```text
 //! client's socket <--> end 0 --outbox of end 0--> end 1 <--> server's socket
@@ -13,7 +13,7 @@
 //! writable, and takes the filler out when the server's answer arrives.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
@@ -24,6 +24,7 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use nix::sys::socket::{self, AddressFamily, Backlog, MsgFlags, Shutdown, SockFlag, SockType, UnixAddr, sockopt};
 use sim_hardware::draw::{Dice, Draw as _, below, chance};
 
+use super::calls::Datagrams;
 use super::host::{HostId, up_to};
 use super::{Result, Topic, Tracer};
 use crate::error::{Context, Error};
@@ -39,6 +40,9 @@ const WINDOW: usize = 1 << 20;
 const RETRANSMISSION: Duration = Duration::from_millis(200);
 const MAX_DOUBLINGS: u32 = 2;
 
+/// For so long, the side that has closed first keeps its port.
+const TIME_WAIT: Duration = Duration::from_mins(1);
+
 const AT_ONCE: MsgFlags = MsgFlags::MSG_DONTWAIT.union(MsgFlags::MSG_NOSIGNAL);
 
 /// The client's end has an even number, and the server's the next one.
@@ -46,12 +50,24 @@ const AT_ONCE: MsgFlags = MsgFlags::MSG_DONTWAIT.union(MsgFlags::MSG_NOSIGNAL);
 pub struct EndId(usize);
 
 impl EndId {
-    fn peer(self) -> Self {
+    pub fn peer(self) -> Self {
         Self(self.0 ^ 1)
     }
 }
 
+/// The states that a program can see, with the numbers of `TCP_INFO`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TcpState {
+    Established = 1,
+    SynSent = 2,
+    FinWait2 = 5,
+    Close = 7,
+    CloseWait = 8,
+    Listen = 10,
+}
+
 pub struct Network {
+    pub datagrams: Datagrams,
     latency: Duration,
     /// All clients really connect to this.
     hub: UnixListener,
@@ -77,6 +93,9 @@ struct End {
     retransmissions: u32,
     has_sent_fin: bool,
     has_got_fin: bool,
+    resets_on_close: bool,
+    /// `None` unless it has sent the first FIN, and no reset has followed.
+    time_wait_until: Option<Duration>,
     /// These two name its random choices.
     key: u64,
     choices: u64,
@@ -98,16 +117,11 @@ enum Segment {
     Reset,
 }
 
-/// The abstract name of the Unix socket that stands for a TCP socket.
-pub fn name(host: HostId, address: SocketAddrV4) -> UnixAddr {
-    abstract_name(&format!("{host}/{address}"))
-}
-
-fn abstract_name(text: &str) -> UnixAddr {
+pub fn abstract_name(text: &str) -> UnixAddr {
     UnixAddr::new_abstract(text.as_bytes()).expect("the name is short")
 }
 
-fn bound_socket(name: &UnixAddr) -> nix::Result<OwnedFd> {
+pub fn bound_socket(name: &UnixAddr) -> nix::Result<OwnedFd> {
     let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
     let socket = socket::socket(AddressFamily::Unix, SockType::Stream, flags, None)?;
     socket::bind(socket.as_raw_fd(), name).map(|()| socket)
@@ -126,6 +140,8 @@ impl End {
             retransmissions: 0,
             has_sent_fin: false,
             has_got_fin: false,
+            resets_on_close: false,
+            time_wait_until: None,
             key,
             choices: 0,
         }
@@ -147,6 +163,7 @@ impl End {
 
     fn discard(&mut self) {
         self.state = State::Closed;
+        self.time_wait_until = None;
         self.outbox.clear();
         self.queued = 0;
     }
@@ -167,6 +184,7 @@ impl Network {
         let hub = bound_socket(&abstract_name("hub")).doing("create the network")?;
         socket::listen(&hub, Backlog::MAXCONN).doing("create the network")?;
         Ok(Self {
+            datagrams: Datagrams::default(),
             latency,
             hub: hub.into(),
             epoll: Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC).doing("create the network")?,
@@ -178,7 +196,29 @@ impl Network {
     }
 
     pub fn next(&self) -> Option<Duration> {
-        self.agenda.first().map(|(due, _)| *due)
+        self.agenda.first().map(|(due, _)| *due).into_iter().chain(self.datagrams.next()).min()
+    }
+
+    pub fn address(&self, id: EndId) -> SocketAddrV4 {
+        self.ends[id.0].address
+    }
+
+    pub fn state(&self, id: EndId) -> TcpState {
+        match self.ends[id.0] {
+            End { state: State::Connecting(_), .. } => TcpState::SynSent,
+            End { time_wait_until: Some(_), has_got_fin: false, .. } => TcpState::FinWait2,
+            End { state: State::Open(_), has_got_fin: false, .. } => TcpState::Established,
+            End { state: State::Open(_), has_sent_fin: false, .. } => TcpState::CloseWait,
+            _ => TcpState::Close,
+        }
+    }
+
+    pub fn holds_port(&self, id: EndId, time: Duration) -> bool {
+        self.ends[id.0].has_socket() || self.ends[id.0].time_wait_until.is_some_and(|until| time < until)
+    }
+
+    pub fn set_resets_on_close(&mut self, id: EndId, resets: bool) {
+        self.ends[id.0].resets_on_close = resets;
     }
 
     pub fn is_connecting(&self, id: EndId) -> bool {
@@ -218,10 +258,25 @@ impl Tracer {
         [self.network.ends[id.0].host, self.network.ends[id.peer().0].host]
     }
 
-    fn reaches(&self, id: EndId) -> bool {
+    fn is_within_host(&self, id: EndId) -> bool {
         let [from, to] = self.route(id);
+        from == to
+    }
+
+    pub(super) fn reaches(&self, [from, to]: [HostId; 2]) -> bool {
         let (sender, receiver) = (&self.hosts[from].conditions, &self.hosts[to].conditions);
-        !sender.is_off && !receiver.is_off && !sender.cut_from.contains(&to)
+        from == to || !sender.is_off && !receiver.is_off && !sender.cut_from.contains(&to)
+    }
+
+    pub(super) fn latency(&self, route: [HostId; 2], dice: &mut Dice) -> Duration {
+        let half = self.network.latency / 2;
+        let [own, other] = route.map(|host| self.hosts[host].conditions.extra_latency);
+        if route[0] == route[1] { Duration::ZERO } else { half + up_to(half + own + other, dice) }
+    }
+
+    pub(super) fn split_ppm(&self, route: [HostId; 2]) -> u32 {
+        let [own, other] = route.map(|host| self.hosts[host].conditions.split_ppm);
+        if route[0] == route[1] { 0 } else { own.max(other) }
     }
 
     fn dice_of_end(&mut self, id: EndId) -> Dice {
@@ -230,19 +285,7 @@ impl Tracer {
         Dice::of([self.seed, Topic::Network as u64, end.key, end.choices])
     }
 
-    /// Connects a socket to the listener for an address of a host. The host's own address also leads to its localhost.
-    pub(super) fn dial(&self, socket: &OwnedFd, host: HostId, address: SocketAddrV4) -> nix::Result<()> {
-        let alias = (*address.ip() == self.hosts[host].address).then_some(Ipv4Addr::LOCALHOST);
-        for ip in [*address.ip(), Ipv4Addr::UNSPECIFIED].into_iter().chain(alias) {
-            match socket::connect(socket.as_raw_fd(), &name(host, SocketAddrV4::new(ip, address.port()))) {
-                Err(Errno::ECONNREFUSED) => {}
-                result => return result,
-            }
-        }
-        Err(Errno::ECONNREFUSED)
-    }
-
-    /// Begins a connection from a socket of the running program to another host.
+    /// Begins a connection from a socket of the running program.
     pub(super) fn open_connection(
         &mut self,
         client: &OwnedFd,
@@ -266,18 +309,17 @@ impl Tracer {
     }
 
     fn send(&mut self, id: EndId, segment: Segment) {
-        let (mut dice, half) = (self.dice_of_end(id), self.network.latency / 2);
-        let [own, other] = self.route(id).map(|host| self.hosts[host].conditions.extra_latency);
-        let due = self.time + half + up_to(half + own + other, &mut dice);
+        let mut dice = self.dice_of_end(id);
+        let due = self.time + self.latency(self.route(id), &mut dice);
         self.end(id).outbox.push_back((due, segment));
         self.network.schedule(id);
     }
 
     fn send_bytes(&mut self, id: EndId, mut bytes: Vec<u8>) {
         self.end(id).queued += bytes.len();
-        let [own, other] = self.route(id).map(|host| self.hosts[host].conditions.split_ppm);
+        let split_ppm = self.split_ppm(self.route(id));
         let mut dice = self.dice_of_end(id);
-        while bytes.len() > 1 && chance(&mut dice, own.max(other)) {
+        while bytes.len() > 1 && chance(&mut dice, split_ppm) {
             let rest = bytes.split_off(1 + below(&mut dice, bytes.len() as u64 - 1) as usize);
             self.send(id, Segment::Bytes(std::mem::replace(&mut bytes, rest)));
         }
@@ -286,6 +328,7 @@ impl Tracer {
 
     fn abort(&mut self, id: EndId) {
         self.end(id).state = State::Closed;
+        self.end(id).time_wait_until = None;
         self.send(id, Segment::Reset);
     }
 
@@ -298,7 +341,9 @@ impl Tracer {
                 Err(Errno::EAGAIN) => break,
                 // The program has closed its socket with unread bytes.
                 Err(Errno::ECONNRESET) => self.abort(id),
+                Ok(0) if self.end(id).resets_on_close => self.abort(id),
                 Ok(0) => {
+                    self.end(id).time_wait_until = (!self.end(id).has_got_fin).then_some(self.time + TIME_WAIT);
                     self.end(id).has_sent_fin = true;
                     self.send(id, Segment::Fin);
                 }
@@ -337,10 +382,19 @@ impl Tracer {
         Ok(())
     }
 
+    /// Within a host, nothing is under way: this delivers all that a connection has room for.
+    pub(super) fn deliver_within_host(&mut self, id: EndId) -> Result<()> {
+        if self.is_within_host(id) {
+            self.network.schedule(id.peer());
+            self.deliver_due()?;
+        }
+        Ok(())
+    }
+
     /// Returns whether anything was due.
     pub(super) fn deliver_due(&mut self) -> Result<bool> {
-        let mut was_due = false;
-        while self.network.next().is_some_and(|due| due <= self.time) {
+        let mut was_due = self.deliver_datagrams()?;
+        while self.network.agenda.first().is_some_and(|(due, _)| *due <= self.time) {
             let (_, id) = self.network.agenda.pop_first().expect("something is due");
             self.end(id).is_on_agenda = false;
             self.deliver(id)?;
@@ -357,8 +411,8 @@ impl Tracer {
             return Ok(());
         };
         let arrives = match segment {
-            _ if !self.reaches(id) => false,
-            Segment::Syn if !self.reaches(peer) => false,
+            _ if !self.reaches(self.route(id)) => false,
+            Segment::Syn if !self.reaches(self.route(peer)) => false,
             Segment::Syn => self.receive_syn(peer)?,
             _ => true,
         };
@@ -406,7 +460,9 @@ impl Tracer {
             }
             count => count.doing("write to a connection")?,
         };
-        self.counts.bytes += count as u64;
+        if !self.is_within_host(id) {
+            self.counts.bytes += count as u64;
+        }
         let end = &mut self.network.ends[id.0];
         let was_full = end.queued >= WINDOW;
         end.queued -= count;
@@ -422,18 +478,18 @@ impl Tracer {
 
     /// Returns false if the queue of the listener is full, so that the SYN is dropped.
     fn receive_syn(&mut self, id: EndId) -> Result<bool> {
-        let (End { host, address, .. }, client) = (&self.network.ends[id.0], self.network.ends[id.peer().0].address);
+        let (host, addresses) = (self.end(id).host, [id.peer(), id].map(|end| self.network.address(end)));
         let name = abstract_name(&format!("end {}", id.0));
         let socket = bound_socket(&name).doing("create a connection")?;
-        match self.dial(&socket, *host, *address) {
+        match self.dial(&socket, host, addresses)? {
             Err(Errno::EAGAIN) => return Ok(false),
             Err(Errno::ECONNREFUSED) => self.abort(id),
             result => {
                 result.doing("reach a listener")?;
-                self.sockets.expect(&name, *address, client, Some(id));
+                self.sockets.expect(&name, id);
                 self.network.watch(id, &socket)?;
                 self.end(id).state = State::Open(socket);
-                self.counts.connections += 1;
+                self.counts.connections += u64::from(!self.is_within_host(id));
                 self.send(id, Segment::SynAck);
             }
         }
@@ -473,7 +529,7 @@ impl Tracer {
     pub fn reset_connections(&mut self, host: HostId, ppm: u32, salt: u64) {
         for id in self.ends_of(host) {
             let is_open = self.network.is_open(id) && self.network.is_open(id.peer());
-            if is_open && chance(&mut Dice::of([salt, self.end(id).key, 0, 0]), ppm) {
+            if is_open && !self.is_within_host(id) && chance(&mut Dice::of([salt, self.end(id).key, 0, 0]), ppm) {
                 self.end(id).receive_reset();
                 self.end(id.peer()).receive_reset();
                 self.counts.resets += 1;

@@ -1,12 +1,16 @@
 //! The treatment of each system call. A call that is on no list ends the run, because it might not repeat.
 
 mod clock;
+mod datagrams;
 mod file_io;
 mod files;
 mod futex;
 mod machine;
 mod mappings;
+mod messages;
+mod ports;
 mod procfs;
+mod socket_options;
 mod sockets;
 mod status;
 mod syncs;
@@ -20,8 +24,9 @@ use syscalls::Sysno;
 use syscalls::Sysno::*;
 
 pub(super) use self::clock::{BEGINNING, UPTIME};
+pub(super) use self::datagrams::Datagrams;
 pub(super) use self::futex::Futex;
-pub(super) use self::sockets::Sockets;
+pub(super) use self::ports::Sockets;
 pub(super) use self::status::Inodes;
 pub(super) use self::syncs::RunningSync;
 pub(super) use self::timers::Timers;
@@ -79,6 +84,8 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         listen => Tracer::listen,
         connect => Tracer::connect,
         accept | accept4 => Tracer::accept,
+        shutdown => Tracer::shutdown,
+        sendmmsg | recvmmsg => Tracer::transfer_messages,
         getsockname | getpeername => Tracer::socket_name,
         getsockopt | setsockopt => Tracer::socket_option,
 
@@ -114,7 +121,6 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | pipe
         | pipe2
         | socketpair
-        | shutdown
         | getcwd
         | fchdir
         | fchmod
@@ -173,9 +179,9 @@ fn treatment(number: Sysno) -> Option<Treatment> {
             return Some(Treatment::Real(None));
         }
 
-        rseq | clone3 | fchmodat2 | epoll_pwait2 | sendmmsg | recvmmsg | sendfile | splice | copy_file_range
-        | io_uring_setup | io_setup | pidfd_open | timer_create | get_mempolicy | set_mempolicy | mbind
-        | pkey_alloc | perf_event_open | userfaultfd | ioprio_set | ioprio_get | sched_setscheduler => {
+        rseq | clone3 | fchmodat2 | epoll_pwait2 | sendfile | splice | copy_file_range | io_uring_setup | io_setup
+        | pidfd_open | timer_create | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open
+        | userfaultfd | ioprio_set | ioprio_get | sched_setscheduler => {
             return Some(Treatment::Refused);
         }
         _ => return UNSEEN.contains(&number).then_some(Treatment::Unseen),

@@ -1,10 +1,8 @@
 //! The sockets of a run, which has the addresses 127.0.0.0/8 and no IPv6.
 //!
-//! TCP has timers in real time, so a TCP socket is really a Unix socket. Its abstract name is its host and its address, like
-//! `0/127.0.0.1:5432`, and the tracer translates. Within a host, sockets are connected directly, and between hosts through the
-//! [network](crate::tracer::network). UDP has no timers and stays real, but the tracer chooses its ports.
+//! TCP has timers in real time, so a TCP socket is really a Unix socket, which the [network](crate::tracer::network) connects to
+//! its peer. UDP is in [`datagrams`](super::datagrams), and the addresses of both are in [`ports`](super::ports).
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -12,78 +10,43 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
-use nix::libc::{self, AF_INET, AF_UNIX, SOL_SOCKET};
+use nix::libc::{self, AF_INET, AF_UNIX};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::socket::{self, SockaddrIn, UnixAddr, sockopt};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::socket::{self, sockopt};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use syscalls::Sysno;
 
 use super::Descriptor;
+use super::ports::{Protocol, Role, Socket};
 use crate::error::Context;
 use crate::kernel;
-use crate::tracer::network::{BUFFER, EndId, name};
+use crate::tracer::network::{BUFFER, EndId, TcpState};
 use crate::tracer::{Call, HostId, Result, Step, Tracer, failure, unsupported};
 
-const ANY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+/// Linux doubles it to its usual default. It decides when datagrams overflow, so it must not be the machine's setting.
+const UDP_BUFFER: usize = 104 << 10;
 
-/// The ports for sockets that ask for none.
-const FIRST_PORT: u16 = 32768;
-const PORTS: u16 = 28000;
-
-#[derive(Default)]
-pub struct Sockets {
-    /// Those of the Internet, by their inodes.
-    all: BTreeMap<u64, Socket>,
-    /// The connections that are not accepted yet, by the names of the Unix sockets that have dialled.
-    dialled: BTreeMap<Vec<u8>, Socket>,
-    used_ports: u16,
-}
-
-#[derive(Clone, Default)]
-struct Socket {
-    host: HostId,
-    is_tcp: bool,
-    /// For a connection to another host.
-    end: Option<EndId>,
-    /// Whether `connect` has yet to report the result of such a connection.
-    is_in_progress: bool,
-    /// Whether it has written after its peer had closed.
-    is_reset: bool,
-    local: Option<SocketAddrV4>,
-    peer: Option<SocketAddrV4>,
-    /// The options that a Unix socket lacks, by level and name. They change nothing.
-    options: BTreeMap<(i32, i32), Vec<u8>>,
-}
-
-/// The address that is the second argument.
-fn read_address(call: &mut Call) -> Result<SocketAddrV4> {
-    if (call.int(2) as usize) < size_of::<libc::sockaddr_in>() {
+/// Reads an address from its pointer and its length. The film gets it too.
+pub fn read_address(call: &mut Call, [pointer, len]: [u64; 2]) -> Result<SocketAddrV4> {
+    if (len as u32 as usize) < size_of::<libc::sockaddr_in>() {
         return Err(Errno::EINVAL.into());
     }
-    let address = address_at(call, call.args[1])?;
-    call.detail = format!("{}, {address}", call.int(0));
+    let [family, _, high, low, a, b, c, d] = call.tracee.read_words::<1>(pointer)?[0].to_ne_bytes();
+    if i32::from(family) != AF_INET {
+        return Err(Errno::EAFNOSUPPORT.into());
+    }
+    let address = SocketAddrV4::new([a, b, c, d].into(), u16::from_be_bytes([high, low]));
+    call.detail = format!("{}, {address}", call.detail);
     Ok(address)
 }
 
-fn address_at(call: &Call, pointer: u64) -> Result<SocketAddrV4> {
-    let [family, _, high, low, a, b, c, d] = call.tracee.read_words::<1>(pointer)?[0].to_ne_bytes();
-    let address = SocketAddrV4::new([a, b, c, d].into(), u16::from_be_bytes([high, low]));
-    if i32::from(family) == AF_INET { Ok(address) } else { Err(Errno::EAFNOSUPPORT.into()) }
-}
-
-/// Fills the argument at a position. The next one points to its size, and gets the length of the value.
-fn write_sized(call: &Call, position: usize, value: &[u8]) -> Result<()> {
-    let room = call.tracee.read_u32(call.args[position + 1])? as usize;
-    call.tracee.write(call.args[position], &value[..room.min(value.len())])?;
-    Ok(call.tracee.write(call.args[position + 1], &(value.len() as u32).to_ne_bytes())?)
-}
-
+/// Fills the second argument. The third one points to its size, and gets the length of the address.
 fn write_address(call: &Call, address: SocketAddrV4) -> Result<()> {
-    write_sized(
-        call,
-        1,
-        &[&[AF_INET as u8, 0][..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat(),
-    )
+    let bytes = [&[AF_INET as u8, 0][..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat();
+    let room = call.tracee.read_u32(call.args[2])? as usize;
+    call.tracee.write(call.args[1], &bytes[..room.min(bytes.len())])?;
+    Ok(call.tracee.write(call.args[2], &(bytes.len() as u32).to_ne_bytes())?)
 }
 
 /// A read-only mount does not protect the Unix sockets in it, and they belong to servers outside of the run.
@@ -98,83 +61,62 @@ fn refuse_outside(call: &Call, address: u64, len: u64) -> Result<()> {
     Ok(())
 }
 
-impl Sockets {
-    fn get(&mut self, file: &Descriptor) -> Option<&mut Socket> {
-        self.all.get_mut(&file.status.st_ino).filter(|_| file.is(libc::S_IFSOCK))
-    }
-
-    fn tcp(&mut self, file: &Descriptor) -> Option<&mut Socket> {
-        self.get(file).filter(|socket| socket.is_tcp)
-    }
-
-    pub(super) fn is_tcp(&mut self, file: &Descriptor) -> bool {
-        self.tcp(file).is_some()
-    }
-
-    pub(super) fn end(&mut self, file: &Descriptor) -> Option<EndId> {
-        self.get(file)?.end
-    }
-
-    /// Notes what `accept` must know about a connection from the Unix socket with this name.
-    pub fn expect(&mut self, name: &UnixAddr, local: SocketAddrV4, peer: SocketAddrV4, end: Option<EndId>) {
-        let socket = Socket { local: Some(local), peer: Some(peer), end, ..Socket::default() };
-        self.dialled.insert(name.as_abstract().expect("the tracer has chosen the name").into(), socket);
-    }
-
-    /// TCP learns only from the answer to a write that its peer has closed. So the first such write succeeds, and is lost.
-    pub(super) fn swallows_write(&mut self, file: &Descriptor) -> bool {
-        let Some(own) = self.tcp(file).filter(|own| own.peer.is_some() && own.end.is_none() && !own.is_reset) else {
-            return false;
-        };
-        let mut state = [PollFd::new(file.fd.as_fd(), PollFlags::empty())];
-        own.is_reset = poll(&mut state, PollTimeout::ZERO) == Ok(1);
-        own.is_reset && state[0].revents() == Some(PollFlags::POLLHUP)
-    }
-
-    fn add(&mut self, file: &Descriptor, own: Socket) -> Result<()> {
-        // A Unix socket counts hundreds of bytes for each small write, where TCP joins them.
-        let buffer = if own.end.is_some() { BUFFER } else { 4 << 20 };
-        self.all.insert(file.status.st_ino, own);
-        Ok(socket::setsockopt(&file.fd, sockopt::SndBuf, &buffer)?)
-    }
-
-    fn bind(&mut self, file: &Descriptor, wanted: SocketAddrV4) -> Result<()> {
-        let (fd, mut address) = (file.fd.as_raw_fd(), wanted);
-        for _ in 0..PORTS {
-            if wanted.port() == 0 {
-                self.used_ports = (self.used_ports + 1) % PORTS;
-                address.set_port(FIRST_PORT + self.used_ports);
-            }
-            let own = self.get(file).expect("it is a socket of the Internet");
-            match if own.is_tcp {
-                socket::bind(fd, &name(own.host, address))
-            } else {
-                socket::bind(fd, &SockaddrIn::from(address))
-            } {
-                Err(Errno::EADDRINUSE) if wanted.port() == 0 => {}
-                Err(Errno::EADDRINUSE) if own.options.contains_key(&(SOL_SOCKET, libc::SO_REUSEPORT)) => {
-                    return unsupported("several sockets on one TCP port");
-                }
-                result => return Ok(result.map(|()| own.local = Some(address))?),
-            }
-        }
-        Err(Errno::EADDRINUSE.into())
-    }
-
-    /// The kernel would choose a random port.
-    fn ensure_bound(&mut self, file: &Descriptor) -> Result<()> {
-        if self.get(file).is_some_and(|socket| socket.local.is_none()) { self.bind(file, ANY) } else { Ok(()) }
-    }
-}
-
 /// As the end of a connection, 0.0.0.0 stands for this machine.
 fn specified(address: SocketAddrV4) -> SocketAddrV4 {
     if address.ip().is_unspecified() { SocketAddrV4::new(Ipv4Addr::LOCALHOST, address.port()) } else { address }
 }
 
+pub fn destination(address: SocketAddrV4) -> Result<SocketAddrV4> {
+    let address = specified(address);
+    if address.ip().is_loopback() { Ok(address) } else { Err(Errno::ENETUNREACH.into()) }
+}
+
+impl Call {
+    /// The pointer and the length of the address to which it sends, if it names one.
+    pub(super) fn recipient(&self) -> Result<Option<[u64; 2]>> {
+        let [pointer, len] = match self.number {
+            Sysno::sendto => [self.args[4], self.args[5]],
+            Sysno::sendmsg => self.tracee.read_words(self.args[1])?,
+            _ => return Ok(None),
+        };
+        Ok((pointer != 0 && len as u32 != 0).then_some([pointer, len]))
+    }
+
+    /// TCP ignores the address in a write, which a Unix socket would refuse.
+    pub(super) fn run_without_recipient(&mut self) -> Result<i64> {
+        match self.recipient()? {
+            None => self.run(),
+            Some(_) if self.number == Sysno::sendto => self.run_with(4, 0),
+            Some(_) => {
+                let mut header = self.tracee.read(self.args[1], size_of::<libc::msghdr>())?;
+                header[..std::mem::offset_of!(libc::msghdr, msg_iov)].fill(0);
+                self.with_scratch(header, |call, copy| call.run_with(1, copy))
+            }
+        }
+    }
+}
+
+impl Descriptor {
+    /// After `shutdown`, a listener or a socket for datagrams ends each blocking call, but answers an attempt with EAGAIN.
+    pub(super) fn has_stopped_receiving(&self) -> bool {
+        let mut state = [PollFd::new(self.fd.as_fd(), PollFlags::from_bits_retain(libc::POLLRDHUP))];
+        self.is(libc::S_IFSOCK)
+            && poll(&mut state, PollTimeout::ZERO) == Ok(1)
+            && state[0].revents() != Some(PollFlags::POLLERR)
+    }
+}
+
 impl Tracer {
-    fn other_host(&self, ip: Ipv4Addr) -> Option<HostId> {
-        self.hosts.iter().position(|host| host.address == ip).filter(|host| *host != self.host)
+    /// An address that no host has leads to the caller's own.
+    pub(super) fn host_of(&self, address: SocketAddrV4) -> HostId {
+        self.hosts.iter().position(|host| host.address == *address.ip()).unwrap_or(self.host)
+    }
+
+    /// The address under which a peer sees a socket of the running program.
+    pub(super) fn source(&self, bound: SocketAddrV4, peer: SocketAddrV4) -> SocketAddrV4 {
+        let public = self.hosts[self.host].address;
+        let is_public = self.host_of(peer) != self.host || bound.ip().is_unspecified() && *peer.ip() == public;
+        if is_public { SocketAddrV4::new(public, bound.port()) } else { specified(bound) }
     }
 
     /// Fails once after a connection was refused or reset.
@@ -189,7 +131,7 @@ impl Tracer {
             (AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => {
                 call.run_as(Sysno::socket, [AF_UNIX as u64, call.args[1], 0, 0, 0, 0])?
             }
-            (AF_INET, libc::SOCK_DGRAM, _) | (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => {
+            (AF_INET, libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) | (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => {
                 kernel::start_loopback().doing("start the loopback device")?;
                 call.run()?
             }
@@ -198,8 +140,11 @@ impl Tracer {
         };
         if family == AF_INET && fd >= 0 {
             let file = self.descriptor(call, fd as i32)?;
-            self.sockets
-                .add(&file, Socket { host: self.host, is_tcp: kind == libc::SOCK_STREAM, ..Socket::default() })?;
+            let protocol = if kind == libc::SOCK_STREAM { Protocol::Tcp } else { Protocol::Udp };
+            if protocol == Protocol::Udp {
+                socket::setsockopt(&file.fd, sockopt::RcvBuf, &UDP_BUFFER)?;
+            }
+            self.sockets.add(&file, Socket::new(self.threads[&call.tracee].job, protocol));
         }
         Ok(Step::Answer(fd))
     }
@@ -209,22 +154,27 @@ impl Tracer {
         if self.sockets.get(&file).is_none() {
             return call.run().map(Step::Answer);
         }
-        let mut address = read_address(call)?;
-        if !specified(address).ip().is_loopback() || self.other_host(*address.ip()).is_some() {
+        let address = read_address(call, [call.args[1], call.args[2]])?;
+        if !specified(address).ip().is_loopback() || self.host_of(address) != self.host {
             return Err(Errno::EADDRNOTAVAIL.into());
         }
-        // All hosts share the real ports of UDP.
-        if self.hosts.len() > 1 && address.ip().is_unspecified() && !self.sockets.is_tcp(&file) {
-            address.set_ip(self.hosts[self.host].address);
+        self.bind_to(&file, address)?;
+        if self.sockets.is_udp(&file) {
+            self.job(call.tracee).ports.insert(address.port());
         }
-        self.sockets.bind(&file, address).map(|()| Step::Answer(0))
+        Ok(Step::Answer(0))
     }
 
     /// Each listener gets the longest queue, so that `connect` need not wait.
     pub(super) fn listen(&mut self, call: &mut Call) -> Result<Step> {
         let file = self.first_descriptor(call)?;
-        self.sockets.ensure_bound(&file)?;
-        if let Some(address) = self.sockets.tcp(&file).and_then(|own| own.local) {
+        if self.sockets.is_tcp(&file) && self.sockets.known(&file).role == Role::Unconnected {
+            if socket::getsockopt(&file.fd, sockopt::AcceptConn)? {
+                return unsupported("a listener that listens again after its shutdown");
+            }
+            let address = self.ensure_bound(&file)?;
+            self.check_holders(&file, address)?;
+            self.sockets.known(&file).role = Role::Listener;
             self.job(call.tracee).ports.insert(address.port());
         }
         call.run_with(1, i32::MAX as u64).map(Step::Answer)
@@ -232,86 +182,88 @@ impl Tracer {
 
     pub(super) fn connect(&mut self, call: &mut Call) -> Result<Step> {
         let file = self.first_descriptor(call)?;
-        self.sockets.ensure_bound(&file)?;
-        let Some(&mut Socket { local: Some(bound), end, .. }) = self.sockets.tcp(&file) else {
+        let Some(&mut Socket { protocol, role, .. }) = self.sockets.get(&file) else {
             refuse_outside(call, call.args[1], call.args[2])?;
             return call.run().map(Step::Answer);
         };
-        let peer = specified(read_address(call)?);
-        if !peer.ip().is_loopback() {
-            return Err(Errno::ENETUNREACH.into());
+        if protocol == Protocol::Udp {
+            return self.associate(call, &file);
         }
-        if let Some(end) = end {
-            return self.await_connection(call, file, end, Errno::EALREADY);
+        let peer = destination(read_address(call, [call.args[1], call.args[2]])?)?;
+        match role {
+            Role::Connection { end, .. } => return self.await_connection(call, file, end),
+            Role::Listener => return Err(Errno::EISCONN.into()),
+            Role::Unconnected | Role::Associated { .. } => {}
         }
-        let public = SocketAddrV4::new(self.hosts[self.host].address, bound.port());
-        if let Some(host) = self.other_host(*peer.ip()) {
-            let end = self.open_connection(&file.fd, public, (host, peer))?;
-            let own = self.sockets.tcp(&file).expect("it was just found");
-            (own.local, own.peer, own.end, own.is_in_progress) = (Some(public), Some(peer), Some(end), true);
-            return self.await_connection(call, file, end, Errno::EINPROGRESS);
+        let (bound, host) = (self.ensure_bound(&file)?, self.host_of(peer));
+        let local = self.source(bound, peer);
+        // A Unix socket connects only once. This leaves it fit for another try.
+        if host == self.host && self.receiver(host, protocol, [local, peer])?.is_none() {
+            return Err(Errno::ECONNREFUSED.into());
         }
-        match file.at_once(|| Ok(self.dial(&file.fd, self.host, peer)))?.0 {
-            Err(Errno::EAGAIN) => return unsupported("thousands of connections that nobody accepts"),
-            result => result?,
+        let end = self.open_connection(&file.fd, local, (host, peer))?;
+        self.attach(&file, end, true);
+        self.deliver_within_host(end)?;
+        if file.flags()?.contains(OFlag::O_NONBLOCK) {
+            return Err(Errno::EINPROGRESS.into());
         }
-        let local = if bound.ip().is_unspecified() && peer.ip() == public.ip() { public } else { specified(bound) };
-        let own = self.sockets.tcp(&file).expect("it was just found");
-        (own.local, own.peer) = (Some(local), Some(peer));
-        self.sockets.expect(&name(self.host, bound), peer, local, None);
-        Ok(Step::Answer(0))
+        self.await_connection(call, file, end)
     }
 
-    /// The rest of a `connect` to another host. A socket that does not block fails with `not_yet` during the handshake.
-    fn await_connection(&mut self, call: &mut Call, file: Descriptor, end: EndId, not_yet: Errno) -> Result<Step> {
+    fn attach(&mut self, file: &Descriptor, end: EndId, is_in_progress: bool) {
+        let own = self.sockets.known(file);
+        own.role = Role::Connection { end, is_in_progress };
+        own.address = self.network.address(end);
+        self.network.set_resets_on_close(end, own.options.resets_on_close());
+    }
+
+    /// The rest of a `connect`, or a further one.
+    fn await_connection(&mut self, call: &mut Call, file: Descriptor, end: EndId) -> Result<Step> {
         if self.network.is_connecting(end) {
             if file.flags()?.contains(OFlag::O_NONBLOCK) {
-                return Err(not_yet.into());
+                return Err(Errno::EALREADY.into());
             }
             return match self.await_descriptor(call, file, PollFlags::POLLOUT)? {
                 Step::Answer(late) if late == failure(Errno::EAGAIN) => Err(Errno::EINPROGRESS.into()),
                 step => Ok(step),
             };
         }
-        let was_in_progress = std::mem::take(&mut self.sockets.tcp(&file).expect("it has an end").is_in_progress);
+        let reported = Role::Connection { end, is_in_progress: false };
+        let was_in_progress = std::mem::replace(&mut self.sockets.known(&file).role, reported) != reported;
         self.check_connection(end)?;
         match (self.network.is_open(end), was_in_progress) {
             (true, true) => Ok(Step::Answer(0)),
             (true, false) => Err(Errno::EISCONN.into()),
             (false, true) => Err(Errno::ECONNABORTED.into()),
-            (false, false) => unsupported("a second connection on a socket whose first one to another host has failed"),
+            (false, false) => unsupported("a second connection on a socket whose first one has failed"),
         }
     }
 
-    pub(super) fn before_datagram(&mut self, call: &Call, file: &Descriptor) -> Result<()> {
-        let [address, len] = match call.number {
-            Sysno::sendto => [call.args[4], call.args[5]],
-            Sysno::sendmsg => call.tracee.read_words(call.args[1])?,
-            _ => [0, 0],
-        };
-        if self.sockets.get(file).is_some_and(|own| !own.is_tcp) {
-            let peer = if address == 0 {
-                socket::getpeername::<SockaddrIn>(file.fd.as_raw_fd()).ok().map(Into::into)
-            } else {
-                address_at(call, address).ok()
-            };
-            // It would pass through each partition.
-            if peer.is_some_and(|peer| self.other_host(*peer.ip()).is_some()) {
-                return unsupported("UDP between hosts");
+    /// For a write to anything but a file or a UDP socket.
+    pub(super) fn check_recipient(&mut self, call: &Call, file: &Descriptor) -> Result<()> {
+        match self.sockets.get(file).map(|own| own.end()) {
+            None => call.recipient()?.map_or(Ok(()), |[address, len]| refuse_outside(call, address, len)),
+            Some(Some(_)) => Ok(()),
+            Some(None) => {
+                if call.message_flags() & libc::MSG_NOSIGNAL == 0 {
+                    kill(call.process, Signal::SIGPIPE).doing("send a signal")?;
+                }
+                Err(Errno::EPIPE.into())
             }
-        }
-        if address == 0 {
-            Ok(())
-        } else {
-            refuse_outside(call, address, len).and_then(|()| self.sockets.ensure_bound(file))
         }
     }
 
     pub(super) fn accept(&mut self, call: &mut Call) -> Result<Step> {
         let file = self.first_descriptor(call)?;
-        let listener = self.sockets.tcp(&file).cloned();
+        let listener = self.sockets.get(&file).filter(|own| own.protocol == Protocol::Tcp).cloned();
+        if listener.as_ref().is_some_and(|own| own.role != Role::Listener) {
+            return Err(Errno::EINVAL.into());
+        }
         let (fd, blocks) = file.at_once(|| if listener.is_some() { call.run_with(1, 0) } else { call.run() })?;
         if fd == failure(Errno::EAGAIN) && blocks {
+            if file.has_stopped_receiving() {
+                return Err(Errno::EINVAL.into());
+            }
             return self.await_descriptor(call, file, PollFlags::POLLIN);
         }
         if let Some(listener) = listener.filter(|_| fd >= 0) {
@@ -327,49 +279,60 @@ impl Tracer {
                 sockopt::SendTimeout,
                 &socket::getsockopt(&file.fd, sockopt::SendTimeout)?,
             )?;
-            let name: UnixAddr = socket::getpeername(accepted.fd.as_raw_fd())?;
-            let dialled = name.as_abstract().and_then(|name| self.sockets.dialled.remove(name));
-            let Socket { local, peer, end, .. } = dialled.ok_or(Errno::ECONNABORTED)?;
-            self.sockets.add(&accepted, Socket { end, local, peer, ..listener })?;
-            if let Some(peer) = peer.filter(|_| call.args[1] != 0) {
-                write_address(call, peer)?;
+            socket::setsockopt(&accepted.fd, sockopt::SndBuf, &BUFFER)?;
+            let name = socket::getpeername(accepted.fd.as_raw_fd())?;
+            let end = self.sockets.take_expected(&name).ok_or(Errno::ECONNABORTED)?;
+            self.sockets.add(&accepted, listener);
+            self.attach(&accepted, end, false);
+            if call.args[1] != 0 {
+                write_address(call, self.network.address(end.peer()))?;
             }
         }
         Ok(Step::Answer(fd))
     }
 
-    pub(super) fn socket_name(&mut self, call: &mut Call) -> Result<Step> {
-        let Some(own) = self.sockets.tcp(&self.first_descriptor(call)?) else { return call.run().map(Step::Answer) };
-        let address = if call.number == Sysno::getsockname {
-            own.local.unwrap_or(ANY)
-        } else {
-            own.peer.filter(|_| own.end.is_none_or(|end| self.network.is_open(end))).ok_or(Errno::ENOTCONN)?
+    pub(super) fn shutdown(&mut self, call: &mut Call) -> Result<Step> {
+        let (file, how) = (self.first_descriptor(call)?, call.int(1));
+        let Some(own) = self.sockets.get(&file).filter(|_| (libc::SHUT_RD..=libc::SHUT_RDWR).contains(&how)) else {
+            return call.run().map(Step::Answer);
         };
-        write_address(call, address).map(|()| Step::Answer(0))
+        match own.role {
+            _ if own.protocol == Protocol::Udp => own.is_shut_down |= how != libc::SHUT_RD,
+            Role::Listener if how == libc::SHUT_WR => return Ok(Step::Answer(0)),
+            Role::Listener => own.role = Role::Unconnected,
+            Role::Connection { end, .. } if self.network.state(end) != TcpState::Close => {
+                if how != libc::SHUT_RD {
+                    // The end of the stream that follows is no `close`.
+                    self.network.set_resets_on_close(end, false);
+                }
+            }
+            _ => return Err(Errno::ENOTCONN.into()),
+        }
+        let result = call.run()?;
+        self.notice_hangups(call).map(|()| Step::Answer(result))
     }
 
-    pub(super) fn socket_option(&mut self, call: &mut Call) -> Result<Step> {
-        let file = self.first_descriptor(call)?;
-        let Some(own) = self.sockets.tcp(&file) else { return call.run().map(Step::Answer) };
-        let option = (call.int(1), call.int(2));
-        let default = match option {
-            (SOL_SOCKET, libc::SO_ERROR) if let Some(end) = own.end => {
-                // This clears the error of the Unix socket.
-                socket::getsockopt(&file.fd, sockopt::SocketError)?;
-                self.network.take_error(end).map_or(0, |error| error as i32)
-            }
-            // A larger buffer would make the socket writable during the handshake.
-            (SOL_SOCKET, libc::SO_SNDBUF) if own.end.is_some() => 2 * BUFFER as i32,
-            (SOL_SOCKET, libc::SO_DOMAIN) => AF_INET,
-            (SOL_SOCKET, libc::SO_PROTOCOL) => libc::IPPROTO_TCP,
-            (SOL_SOCKET, libc::SO_REUSEPORT) | (libc::IPPROTO_IP | libc::IPPROTO_TCP, _) => 0,
-            _ => return call.run().map(Step::Answer),
-        };
-        if call.number == Sysno::setsockopt {
-            own.options.insert(option, call.tracee.read(call.args[3], (call.int(4) as usize).min(256))?);
-        } else {
-            write_sized(call, 3, own.options.get(&option).map_or(&default.to_ne_bytes()[..], Vec::as_slice))?;
+    /// Within a host, a peer learns of a `close` or a `shutdown` at once. Hidden housekeeping must not move the network.
+    pub(super) fn notice_hangups(&mut self, call: &Call) -> Result<()> {
+        if !self.hides_housekeeping(call.tracee) {
+            self.poll_network()?;
+            self.deliver_due()?;
         }
-        Ok(Step::Answer(0))
+        Ok(())
+    }
+
+    pub(super) fn socket_name(&mut self, call: &mut Call) -> Result<Step> {
+        let Some(&mut Socket { address, role, .. }) = self.sockets.get(&self.first_descriptor(call)?) else {
+            return call.run().map(Step::Answer);
+        };
+        let is_connected = |end| !matches!(self.network.state(end), TcpState::SynSent | TcpState::Close);
+        let address = match (call.number, role) {
+            (Sysno::getsockname, Role::Associated { peer }) => self.source(address, peer),
+            (Sysno::getsockname, _) => address,
+            (_, Role::Associated { peer }) => peer,
+            (_, Role::Connection { end, .. }) if is_connected(end) => self.network.address(end.peer()),
+            _ => return Err(Errno::ENOTCONN.into()),
+        };
+        write_address(call, address).map(|()| Step::Answer(0))
     }
 }

@@ -166,6 +166,7 @@ impl Tracer {
             _ => drop(self.timers.0.remove(&(call.process, Some(result as i32)))),
         }
         self.wake(|until| matches!(until, Until::Released));
+        self.notice_hangups(call)?;
         Ok(Step::Answer(result))
     }
 }

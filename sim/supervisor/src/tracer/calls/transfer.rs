@@ -18,6 +18,7 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Descriptor;
+use super::datagrams::MAX_DATAGRAM;
 use crate::error::Context;
 use crate::kernel::Tracee;
 use crate::tracer::schedule::{Until, Wait};
@@ -92,7 +93,7 @@ impl Buffers {
 }
 
 impl Call {
-    fn message_flags(&self) -> i32 {
+    pub(super) fn message_flags(&self) -> i32 {
         match self.number {
             Sysno::sendto | Sysno::recvfrom => self.int(3),
             Sysno::sendmsg | Sysno::recvmsg => self.int(2),
@@ -123,7 +124,8 @@ impl Descriptor {
     }
 
     fn blocks(&self, call: &Call) -> Result<bool> {
-        Ok(call.message_flags() & libc::MSG_DONTWAIT == 0 && !self.flags()?.contains(OFlag::O_NONBLOCK))
+        Ok(call.message_flags() & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE) == 0
+            && !self.flags()?.contains(OFlag::O_NONBLOCK))
     }
 
     pub(super) fn position(&self) -> Result<u64> {
@@ -191,11 +193,13 @@ impl Tracer {
         whole: Option<&Buffers>,
     ) -> Result<Step> {
         let flags = call.message_flags();
-        let proxied = if self.sockets.is_tcp(&file) { file.proxy(call)? } else { None };
+        let is_tcp = self.sockets.is_tcp(&file);
+        let proxied = if is_tcp { file.proxy(call)? } else { None };
         let result = if let Some(result) = proxied {
             result
         } else {
             file.at_once(|| match whole.filter(|_| call.moved > 0).and_then(|all| all.behind(call.moved)) {
+                None if is_tcp => call.run_without_recipient(),
                 None => call.run(),
                 Some([address, len]) => {
                     let writes = if file.is(S_IFSOCK) { Sysno::sendto } else { Sysno::write };
@@ -208,6 +212,9 @@ impl Tracer {
         call.moved += result.max(0) as u64;
         let wants_more = result == AGAIN || result > 0 && whole.is_some_and(|all| call.moved < all.len());
         if wants_more && file.blocks(call)? {
+            if result == AGAIN && events == PollFlags::POLLIN && !is_tcp && file.has_stopped_receiving() {
+                return Ok(Step::Answer(call.moved as i64));
+            }
             return self.await_descriptor(call, file, events);
         }
         Ok(Step::Answer(if call.moved > 0 { call.moved as i64 } else { result }))
@@ -237,6 +244,11 @@ impl Tracer {
             && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
         let (whole, is_tcp) = (wants_all.then(|| Buffers::of(call)).transpose()?, self.sockets.is_tcp(&file));
         let end = self.sockets.end(&file);
+        match end {
+            Some(end) => self.deliver_within_host(end)?,
+            None if is_tcp => return Err(Errno::ENOTCONN.into()),
+            None => {}
+        }
         let step = self.stream(call, file, PollFlags::POLLIN, whole.as_ref())?;
         if let (Some(end), Step::Answer(0 | RESET)) = (end, &step) {
             self.check_connection(end)?;
@@ -255,10 +267,12 @@ impl Tracer {
         if file.is(S_IFREG) {
             return self.write_file(call, &file, &buffers);
         }
-        self.before_datagram(call, &file)?;
-        if call.moved == 0 && self.sockets.swallows_write(&file) {
-            return Ok(Step::Answer(buffers.len() as i64));
+        if self.sockets.is_udp(&file) {
+            let bytes = buffers.read(call.tracee, MAX_DATAGRAM + 1)?;
+            call.show(&bytes);
+            return self.send_datagram(call, &file, bytes);
         }
+        self.check_recipient(call, &file)?;
         let (status, end, time) = (file.status, self.sockets.end(&file), self.time);
         match end {
             Some(end) if self.network.is_connecting(end) => {
@@ -276,6 +290,7 @@ impl Tracer {
         let step = self.stream(call, file, PollFlags::POLLOUT, Some(&buffers))?;
         if let Some(end) = end {
             self.collect(end)?;
+            self.deliver_within_host(end)?;
         }
         let printed = self.job(call.tracee).output.drain(&status, time).doing("pass the output on")?;
         if let (Some(printed), Some(mirror)) = (printed, self.mirror()) {
