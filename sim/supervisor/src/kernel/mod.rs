@@ -8,6 +8,7 @@
 pub mod attributes;
 pub mod clock_page;
 mod registers;
+mod timer_signal;
 mod tracee;
 pub mod vdso;
 
@@ -24,6 +25,7 @@ use nix::unistd::Pid;
 use syscalls::Sysno;
 
 pub use registers::{Registers, general_register};
+pub use timer_signal::TimerSignal;
 pub use tracee::{Status, Tracee};
 
 fn done(result: impl Into<i64>) -> nix::Result<()> {

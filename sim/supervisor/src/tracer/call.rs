@@ -37,6 +37,8 @@ pub struct Call {
     pub sync: Option<RunningSync>,
     /// Whether a futex has woken it.
     pub is_woken: bool,
+    /// The process for whose lock of a file it waits.
+    pub lock_holder: Option<Pid>,
     pub may_have_signal: bool,
     /// How many bytes the earlier attempts have moved.
     pub moved: u64,
@@ -71,6 +73,7 @@ impl Call {
             has_hit_breakpoint: false,
             sync: None,
             is_woken: false,
+            lock_holder: None,
             may_have_signal: false,
             moved: 0,
             messages: 0,

@@ -13,6 +13,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 use syscalls::Sysno;
 
 use super::call::Call;
+use super::calls::Policy;
 use super::descriptors::DescriptorCache;
 use super::schedule::{Until, Wait};
 use super::{HostId, JobId, Notice, Process, Result, Step, Thread, Tracer, unsupported};
@@ -30,6 +31,7 @@ impl Thread {
             children: 0,
             hardware_draws: 0,
             hints: Default::default(),
+            policy: Policy::default(),
             held_until: None,
             call: None,
             wait: None,
@@ -40,7 +42,8 @@ impl Thread {
 
     fn child(&mut self, process: Pid) -> Self {
         self.children += 1;
-        Self::new(process, self.job, self.host, Dice::of([self.key, self.children, 0, 0]).draw())
+        let key = Dice::of([self.key, self.children, 0, 0]).draw();
+        Self { policy: self.policy, ..Self::new(process, self.job, self.host, key) }
     }
 }
 
@@ -99,7 +102,7 @@ impl Tracer {
     }
 
     pub(super) fn execute(&mut self, call: &mut Call) -> Result<Step> {
-        call.path(0)?;
+        call.path(usize::from(call.number == Sysno::execveat))?;
         if !self.further_threads(call.process).is_empty() {
             return unsupported("execve in a process with several threads");
         }
@@ -109,6 +112,7 @@ impl Tracer {
         self.prepare_program(call.tracee)?;
         self.process(call.process).descriptors.clear();
         self.forget_closed_timers();
+        self.timers.forget_posix(call.process);
         self.release(call.tracee);
         Ok(Step::Continued(0))
     }

@@ -57,7 +57,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use self::call::Call;
 pub use self::calls::treatments;
-use self::calls::{Inodes, Sockets, Timers, UPTIME};
+use self::calls::{Inodes, Policy, Sockets, Timers, UPTIME};
 use self::descriptors::DescriptorCache;
 use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
@@ -179,6 +179,7 @@ struct Thread {
     /// How many random numbers it has taken from the processor.
     hardware_draws: u64,
     hints: Hints,
+    policy: Policy,
     /// It does not get the processor before this time, whatever it waits for.
     held_until: Option<Duration>,
     /// The call before which it stands. `None` if it is new, spins, or has just started another one.
@@ -380,6 +381,7 @@ impl Tracer {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         let hides_housekeeping = self.hides_housekeeping(tracee);
         self.check_patience(tracee)?;
+        self.fire_cpu_timers(process)?;
         for _ in 0..MAX_STOPS_IN_A_TURN {
             self.clock_page.set(UPTIME + self.now(), self.date());
             if hides_housekeeping {

@@ -96,7 +96,8 @@ impl Tracer {
     }
 
     pub(super) fn kill(&mut self, call: &mut Call) -> Result<Step> {
-        let (target, signal) = (call.int(0), call.int(if call.number == Sysno::tgkill { 2 } else { 1 }));
+        let names_thread = matches!(call.number, Sysno::tgkill | Sysno::rt_tgsigqueueinfo);
+        let (target, signal) = (call.int(0), call.int(if names_thread { 2 } else { 1 }));
         call.detail = format!("{target}, {signal}");
         if signal == SIGSTOP {
             return unsupported("signals that stop a process");
@@ -112,7 +113,7 @@ impl Tracer {
         match signal {
             0 => {}
             SIGKILL => self.reap_killed()?,
-            _ if call.number == Sysno::tgkill && result == 0 => {
+            _ if names_thread && result == 0 => {
                 let key = self.threads.get(&Tracee(Pid::from_raw(call.int(1)))).map(|thread| thread.key);
                 self.announce_signal(|thread| Some(thread.key) == key);
             }

@@ -1,9 +1,10 @@
 //! Clocks and sleeps, in virtual time.
 
+use std::mem::offset_of;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, timex};
 use nix::sys::ptrace;
 use syscalls::Sysno;
 
@@ -41,6 +42,11 @@ impl Unit {
     }
 }
 
+/// A negative number names the clock of a certain process or thread.
+pub fn counts_cpu_time(clock: i32) -> bool {
+    matches!(clock, ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID)
+}
+
 impl Call {
     /// An argument that points to a `timespec`, or is null.
     pub fn timespec(&self, position: usize) -> Result<Option<Duration>> {
@@ -69,10 +75,36 @@ impl Tracer {
     }
 
     fn time_of(&self, clock: i32) -> Result<Duration> {
-        match clock {
-            ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(self.cpu_time()),
-            _ => Ok(self.origin(clock)? + self.now()),
+        Ok(if counts_cpu_time(clock) { self.cpu_time() } else { self.origin(clock)? + self.now() })
+    }
+
+    /// The wall clock claims to be in step with its time server, even after a jump. The user of a run may not adjust it.
+    pub(super) fn clock_status(&mut self, call: &mut Call) -> Result<Step> {
+        let has_clock = call.number == Sysno::clock_adjtime;
+        if has_clock && call.int(0) != libc::CLOCK_REALTIME {
+            return self.time_of(call.int(0)).and(Err(Errno::EOPNOTSUPP.into()));
         }
+        let address = call.args[usize::from(has_clock)];
+        let modes = call.tracee.read_u32(address)?;
+        if !matches!(modes, 0 | libc::ADJ_OFFSET_SS_READ) {
+            return Err(Errno::EPERM.into());
+        }
+        let [seconds, micros] = Unit::Micros.encode(self.date());
+        let mut words = [0; size_of::<timex>() / 8];
+        for (offset, value) in [
+            (offset_of!(timex, modes), modes.into()),
+            (offset_of!(timex, maxerror), 1000),
+            (offset_of!(timex, constant), 2),
+            (offset_of!(timex, precision), 1),
+            (offset_of!(timex, tolerance), 500 << 16),
+            (offset_of!(timex, time.tv_sec), seconds),
+            (offset_of!(timex, time.tv_usec), micros),
+            (offset_of!(timex, tick), 10_000),
+        ] {
+            words[offset / 8] = value;
+        }
+        call.tracee.write_words(address, words)?;
+        Ok(Step::Answer(libc::TIME_OK.into()))
     }
 
     pub(super) fn read_clock(&mut self, call: &mut Call) -> Result<Step> {

@@ -35,8 +35,6 @@ impl Tracer {
             }
             Sysno::sched_getaffinity if second < 8 => return Err(Errno::EINVAL.into()),
             Sysno::sched_getaffinity => (tracee.write_words(third, [1]), 8),
-            // This stands for a niceness of 0.
-            Sysno::getpriority => (Ok(()), 20),
             Sysno::sysinfo => {
                 (tracee.write_words(first, [uptime.as_secs(), 0, 0, 0, MEMORY, MEMORY / 2, 0, 0, 0, 0, 1, 0, 0, 1]), 0)
             }

@@ -5,9 +5,11 @@ mod datagrams;
 mod file_io;
 mod files;
 mod futex;
+mod locks;
 mod machine;
 mod mappings;
 mod messages;
+mod policy;
 mod ports;
 mod procfs;
 mod socket_options;
@@ -26,6 +28,7 @@ use syscalls::Sysno::*;
 pub(super) use self::clock::{BEGINNING, UPTIME};
 pub(super) use self::datagrams::Datagrams;
 pub(super) use self::futex::Futex;
+pub(super) use self::policy::Policy;
 pub(super) use self::ports::Sockets;
 pub(super) use self::status::Inodes;
 pub(super) use self::syncs::RunningSync;
@@ -61,13 +64,17 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         nanosleep | clock_nanosleep => Tracer::sleep,
         alarm | setitimer | getitimer => Tracer::alarm,
         timerfd_create | timerfd_settime | timerfd_gettime => Tracer::timer_file,
+        timer_create => Tracer::create_posix_timer,
+        timer_settime | timer_gettime | timer_getoverrun | timer_delete => Tracer::posix_timer,
+        adjtimex | clock_adjtime => Tracer::clock_status,
+        semop | semtimedop | semctl | msgsnd | msgrcv | msgctl => Tracer::system_v,
         futex => Tracer::futex,
 
         clone | fork | vfork => Tracer::spawn,
-        execve => Tracer::execute,
+        execve | execveat => Tracer::execute,
         exit | exit_group => Tracer::exit,
         wait4 | waitid => Tracer::await_child,
-        kill | tkill | tgkill => Tracer::kill,
+        kill | tkill | tgkill | rt_sigqueueinfo | rt_tgsigqueueinfo => Tracer::kill,
         pause | rt_sigsuspend => Tracer::pause,
         rt_sigtimedwait => Tracer::await_signal,
 
@@ -75,7 +82,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         write | writev | pwrite64 | pwritev | pwritev2 | sendto | sendmsg => Tracer::write,
         poll | ppoll => Tracer::poll,
         select | pselect6 => Tracer::select,
-        epoll_wait | epoll_pwait => Tracer::epoll,
+        epoll_wait | epoll_pwait | epoll_pwait2 => Tracer::epoll,
         flock | fcntl => Tracer::lock,
         close | close_range | dup2 | dup3 => Tracer::close,
 
@@ -106,8 +113,18 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         getdents64 => Tracer::list,
 
         getrandom => Tracer::random,
-        getcpu | sched_getaffinity | sched_setaffinity | sched_yield | getpriority | setpriority | sysinfo
-        | getrusage | times => Tracer::machine,
+        getpriority
+        | setpriority
+        | ioprio_get
+        | ioprio_set
+        | sched_getscheduler
+        | sched_setscheduler
+        | sched_getparam
+        | sched_setparam
+        | sched_getattr
+        | sched_setattr
+        | sched_rr_get_interval => Tracer::policy,
+        getcpu | sched_getaffinity | sched_setaffinity | sched_yield | sysinfo | getrusage | times => Tracer::machine,
 
         access | chdir | chmod | chown | lchown | readlink | getxattr | lgetxattr | listxattr | llistxattr => {
             return Some(Treatment::Real(Some(0)));
@@ -142,12 +159,15 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | inotify_init1
         | inotify_rm_watch
         | rt_sigpending
+        | semget
+        | msgget
         | shmget
         | shmat
         | shmdt
         | shmctl
         | munmap
         | mlock
+        | mlock2
         | munlock
         | mlockall
         | munlockall
@@ -155,6 +175,9 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | uname
         | prctl
         | capget
+        | capset
+        | get_robust_list
+        | process_vm_readv
         | getrlimit
         | setrlimit
         | prlimit64
@@ -169,21 +192,48 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | getresgid
         | setuid
         | setgid
+        | setreuid
+        | setregid
+        | setfsuid
+        | setfsgid
         | setresuid
         | setresgid
         | setgroups
-        | sched_getparam
-        | sched_getscheduler
         | sched_get_priority_min
         | sched_get_priority_max => {
             return Some(Treatment::Real(None));
         }
 
-        rseq | clone3 | fchmodat2 | epoll_pwait2 | sendfile | splice | copy_file_range | io_uring_setup | io_setup
-        | pidfd_open | timer_create | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open
-        | userfaultfd | ioprio_set | ioprio_get | sched_setscheduler => {
+        rseq | clone3 | fchmodat2 | sendfile | splice | copy_file_range | io_uring_setup | io_setup | pidfd_open
+        | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open | userfaultfd => {
             return Some(Treatment::Refused);
         }
+        // Many kernels are older than these calls, or built without them, so programs probe for them.
+        io_uring_enter
+        | io_uring_register
+        | pidfd_send_signal
+        | pidfd_getfd
+        | process_madvise
+        | futex_waitv
+        | futex_wait
+        | futex_wake
+        | futex_requeue
+        | move_pages
+        | migrate_pages
+        | pkey_mprotect
+        | pkey_free
+        | mseal
+        | memfd_secret
+        | map_shadow_stack
+        | kcmp
+        | bpf
+        | seccomp
+        | landlock_create_ruleset
+        | add_key
+        | request_key
+        | keyctl
+        | statmount
+        | listmount => return Some(Treatment::Refused),
         _ => return UNSEEN.contains(&number).then_some(Treatment::Unseen),
     }))
 }

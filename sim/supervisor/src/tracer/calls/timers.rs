@@ -1,47 +1,86 @@
 //! Timers in virtual time.
 //!
-//! An alarm is a signal from the tracer. For a `timerfd`, the program gets an `eventfd`, which reads alike, and the tracer adds
-//! the expirations to its counter.
+//! An alarm or a POSIX timer is a signal from the tracer. For a `timerfd`, the program gets an `eventfd`, which reads alike, and
+//! the tracer adds the expirations to its counter.
 
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 use std::time::Duration;
 
+use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
-use super::clock::Unit;
+use super::clock::{Unit, counts_cpu_time};
 use crate::error::Context;
+use crate::kernel::{TimerSignal, Tracee};
 use crate::tracer::schedule::Until;
 use crate::tracer::{Call, Host, HostId, Result, Step, Tracer, unsupported};
 
-/// By process and descriptor. The alarm has no descriptor.
 #[derive(Default)]
-pub struct Timers(BTreeMap<(Pid, Option<i32>), Timer>);
+pub struct Timers(BTreeMap<Key, Timer>);
+
+type Key = (Pid, Name);
+
+/// Which timer of a process is meant.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Name {
+    /// One of the three timers of `setitimer`.
+    Alarm(Signal),
+    File(i32),
+    Posix(i32),
+}
 
 #[derive(Default)]
 struct Timer {
     host: HostId,
-    /// In the steady time of the host.
+    /// In the steady time of the host, or in CPU time if the clock counts that.
     deadline: Option<Duration>,
     /// Zero if it fires once.
     interval: Duration,
     clock: i32,
     /// Whether it waits for a date, and so moves when the wall clock jumps.
     has_date: bool,
+    /// What a POSIX timer sends.
+    signal: Option<TimerSignal>,
+    /// Until the program takes that signal, the timer rests. The expirations that it misses are its *overruns*.
+    is_pending: bool,
+    overruns: u64,
 }
 
 impl Timer {
-    /// In true time.
+    fn new(host: HostId, clock: i32) -> Self {
+        Self { host, clock, ..Self::default() }
+    }
+
+    /// In true time. `None` if time alone does not fire it.
     fn due(&self, hosts: &[Host]) -> Option<Duration> {
-        Some(hosts[self.host].clock.when(self.deadline?))
+        let deadline = self.deadline.filter(|_| !self.is_pending && !counts_cpu_time(self.clock))?;
+        Some(hosts[self.host].clock.when(deadline))
+    }
+
+    /// How often it has expired up to now, and its deadline after that.
+    fn expirations(&self, now: Duration) -> (u64, Option<Duration>) {
+        let Some(late) = self.deadline.and_then(|deadline| now.checked_sub(deadline)) else {
+            return (0, self.deadline);
+        };
+        let (late, interval) = (late.as_nanos(), self.interval.as_nanos());
+        let next = late.checked_rem(interval).map(|rest| now + Duration::from_nanos_u128(interval - rest));
+        (1 + late.checked_div(interval).unwrap_or(0) as u64, next)
+    }
+
+    fn take_expirations(&mut self, now: Duration) -> u64 {
+        let (count, next) = self.expirations(now);
+        self.deadline = next;
+        count
     }
 
     fn left(&self, now: Duration) -> Duration {
-        self.deadline.map_or(Duration::ZERO, |deadline| deadline.saturating_sub(now).max(Duration::from_micros(1)))
+        let deadline = if self.is_pending { self.expirations(now).1 } else { self.deadline };
+        deadline.map_or(Duration::ZERO, |deadline| deadline.saturating_sub(now).max(Duration::from_micros(1)))
     }
 
     /// The interval and the time that is left.
@@ -55,6 +94,7 @@ impl Timer {
         let time = unit.decode([c, d])?;
         self.interval = unit.decode([a, b])?;
         self.deadline = (!time.is_zero()).then(|| deadline(time));
+        self.overruns = 0;
         Ok(())
     }
 }
@@ -73,33 +113,85 @@ impl Timers {
     pub fn forget(&mut self, process: Pid) {
         self.0.retain(|(owner, _), _| *owner != process);
     }
+
+    /// They do not outlive an `execve`.
+    pub fn forget_posix(&mut self, process: Pid) {
+        self.0.retain(|(owner, name), _| *owner != process || !matches!(name, Name::Posix(_)));
+    }
+
+    fn select(&self, is_meant: impl Fn(Pid, &Timer) -> bool) -> Vec<Key> {
+        self.0.iter().filter(|((process, _), timer)| is_meant(*process, timer)).map(|(key, _)| *key).collect()
+    }
 }
 
 impl Tracer {
+    /// A timer, and the present in the time of its deadline.
+    fn timer(&mut self, key: Key) -> Result<(&mut Timer, Duration)> {
+        let cpu_time = self.cpu_time();
+        let timer = self.timers.0.get_mut(&key).ok_or(Errno::EINVAL)?;
+        let now = if counts_cpu_time(timer.clock) { cpu_time } else { self.hosts[timer.host].clock.steady(self.time) };
+        Ok((timer, now))
+    }
+
     pub(in crate::tracer) fn fire_timers(&mut self) -> Result<()> {
-        while let Some((&(process, fd), timer)) =
-            self.timers.0.iter_mut().find(|(_, timer)| timer.due(&self.hosts).is_some_and(|due| due <= self.time))
-        {
-            let now = self.hosts[timer.host].clock.steady(self.time);
-            let late = now.saturating_sub(timer.deadline.expect("it is due")).as_nanos();
-            let interval = timer.interval.as_nanos();
-            timer.deadline = late.checked_rem(interval).map(|rest| now + Duration::from_nanos_u128(interval - rest));
-            if let Some(fd) = fd {
-                let expirations = 1 + late.checked_div(interval).unwrap_or(0) as u64;
+        for key in self.timers.select(|_, timer| timer.is_pending) {
+            let (timer, now) = self.timer(key)?;
+            // The look fails if the receiving thread has ended.
+            timer.is_pending = timer.signal.is_some_and(|signal| signal.is_pending() == Ok(true));
+            if !timer.is_pending && !timer.interval.is_zero() {
+                timer.overruns += timer.take_expirations(now);
+            }
+        }
+        let due = self.timers.select(|_, timer| timer.due(&self.hosts).is_some_and(|due| due <= self.time));
+        due.into_iter().try_for_each(|key| self.fire(key))
+    }
+
+    /// For a process that is about to run its own code. One that only waits uses no CPU time, and must not be interrupted.
+    pub(in crate::tracer) fn fire_cpu_timers(&mut self, running: Pid) -> Result<()> {
+        let due = self.timers.select(|process, timer| {
+            let is_running = process == running && counts_cpu_time(timer.clock) && !timer.is_pending;
+            is_running && timer.deadline.is_some_and(|deadline| deadline <= self.cpu_time())
+        });
+        due.into_iter().try_for_each(|key| self.fire(key))
+    }
+
+    fn fire(&mut self, key @ (process, name): Key) -> Result<()> {
+        let (timer, now) = self.timer(key)?;
+        let expirations = timer.take_expirations(now);
+        match (name, timer.signal) {
+            (Name::File(fd), _) => {
                 let file = self.processes[&process].descriptors.get(fd);
                 file.and_then(|file| nix::unistd::write(file.fd, &expirations.to_ne_bytes())).doing("fire a timer")?;
                 self.schedule.is_quiet = false;
-            } else {
-                kill(process, Signal::SIGALRM).doing("send an alarm")?;
-                self.announce_signal(|thread| thread.process == process);
+                return Ok(());
+            }
+            (Name::Alarm(signal), _) => kill(process, signal).doing("send an alarm")?,
+            (Name::Posix(_), None) => return Ok(()),
+            (Name::Posix(_), Some(signal)) => {
+                timer.is_pending = true;
+                timer.overruns = expirations.saturating_sub(1);
+                match signal.send() {
+                    // Its thread has ended.
+                    Err(Errno::ESRCH) => timer.signal = None,
+                    result => result.doing("send the signal of a timer")?,
+                }
             }
         }
+        self.announce_signal(|thread| thread.process == process);
         Ok(())
     }
 
     pub(super) fn alarm(&mut self, call: &mut Call) -> Result<Step> {
-        let now = self.now();
-        let timer = self.timers.0.entry((call.process, None)).or_insert(Timer { host: self.host, ..Timer::default() });
+        let which = if call.number == Sysno::alarm { libc::ITIMER_REAL } else { call.int(0) };
+        let (signal, clock) = match which {
+            libc::ITIMER_REAL => (Signal::SIGALRM, libc::CLOCK_MONOTONIC),
+            libc::ITIMER_VIRTUAL => (Signal::SIGVTALRM, libc::CLOCK_PROCESS_CPUTIME_ID),
+            libc::ITIMER_PROF => (Signal::SIGPROF, libc::CLOCK_PROCESS_CPUTIME_ID),
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        let key = (call.process, Name::Alarm(signal));
+        self.timers.0.entry(key).or_insert(Timer::new(self.host, clock));
+        let (timer, now) = self.timer(key)?;
         let (old, left) = (timer.encode(Unit::Micros, now), timer.left(now));
         match call.number {
             Sysno::alarm => {
@@ -108,7 +200,6 @@ impl Tracer {
                     (left + Duration::from_millis(500)).as_secs().max((!left.is_zero()).into()) as i64
                 ));
             }
-            _ if call.int(0) != libc::ITIMER_REAL => return unsupported("timers of CPU time"),
             Sysno::getitimer => call.tracee.write_words(call.args[1], old)?,
             _ => {
                 timer.set(Unit::Micros, call.tracee.read_words(call.args[1])?, |time| now + time)?;
@@ -118,30 +209,76 @@ impl Tracer {
         Ok(Step::Answer(0))
     }
 
+    fn tell_timer(&mut self, call: &Call, key: Key) -> Result<()> {
+        let (timer, now) = self.timer(key)?;
+        Ok(call.tracee.write_words(call.args[1], timer.encode(Unit::Nanos, now))?)
+    }
+
+    /// `timer_settime` and `timerfd_settime` have the same arguments.
+    fn set_timer(&mut self, call: &Call, key: Key) -> Result<()> {
+        let clock = self.timer(key)?.0.clock;
+        let origin = if counts_cpu_time(clock) { Duration::ZERO } else { self.origin(clock)? };
+        let (timer, now) = self.timer(key)?;
+        let old = timer.encode(Unit::Nanos, now);
+        let is_relative = call.int(1) & libc::TIMER_ABSTIME == 0;
+        let deadline = |time| if is_relative { now + time } else { Duration::saturating_sub(time, origin) };
+        timer.set(Unit::Nanos, call.tracee.read_words(call.args[2])?, deadline)?;
+        timer.has_date = !is_relative && matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_TAI);
+        Ok(call.tracee.write_words(call.args[3], old)?)
+    }
+
+    /// The kernel checks the arguments and chooses the number, for a real timer that is never set.
+    pub(super) fn create_posix_timer(&mut self, call: &mut Call) -> Result<Step> {
+        if let error @ ..0 = call.run()? {
+            return Ok(Step::Answer(error));
+        }
+        let (process, number) = (call.process, call.tracee.read_u32(call.args[2])? as i32);
+        let [value, signal_and_method, thread] = match call.args[1] {
+            0 => [number as u64, libc::SIGALRM as u64, 0],
+            event => call.tracee.read_words(event)?,
+        };
+        let (signal, method) = (signal_and_method as i32, (signal_and_method >> 32) as i32);
+        if method != libc::SIGEV_NONE && matches!(signal, libc::SIGKILL | libc::SIGSTOP) {
+            return unsupported("a timer that sends SIGKILL or SIGSTOP");
+        }
+        let thread = (method == libc::SIGEV_THREAD_ID).then_some(Tracee(Pid::from_raw(thread as i32)));
+        let signal =
+            (method != libc::SIGEV_NONE).then_some(TimerSignal { process, thread, signal, timer: number, value });
+        self.timers.0.insert((process, Name::Posix(number)), Timer { signal, ..Timer::new(self.host, call.int(0)) });
+        Ok(Step::Answer(0))
+    }
+
+    pub(super) fn posix_timer(&mut self, call: &mut Call) -> Result<Step> {
+        let key = (call.process, Name::Posix(call.int(0)));
+        call.detail = call.int(0).to_string();
+        Ok(Step::Answer(match call.number {
+            Sysno::timer_settime => self.set_timer(call, key).map(|()| 0)?,
+            Sysno::timer_gettime => self.tell_timer(call, key).map(|()| 0)?,
+            Sysno::timer_getoverrun => self.timer(key)?.0.overruns.min(i32::MAX as u64) as i64,
+            _ => {
+                self.timers.0.remove(&key);
+                call.run()?
+            }
+        }))
+    }
+
     pub(super) fn timer_file(&mut self, call: &mut Call) -> Result<Step> {
         if call.number == Sysno::timerfd_create {
             self.origin(call.int(0))?;
-            let timer = Timer { host: self.host, clock: call.int(0), ..Timer::default() };
+            let timer = Timer::new(self.host, call.int(0));
             let fd = call.run_as(Sysno::eventfd2, [0, call.args[1], 0, 0, 0, 0])?;
-            self.timers.0.extend((fd >= 0).then_some(((call.process, Some(fd as i32)), timer)));
+            self.timers.0.extend((fd >= 0).then_some(((call.process, Name::File(fd as i32)), timer)));
             return Ok(Step::Answer(fd));
         }
         let file = self.first_descriptor(call)?.fd;
-        let key = (call.process, Some(call.int(0)));
-        let Some(timer) = self.timers.0.get(&key) else {
+        let key = (call.process, Name::File(call.int(0)));
+        if !self.timers.0.contains_key(&key) {
             return unsupported("a timerfd that was copied or inherited");
-        };
-        let (now, origin) = (self.now(), self.origin(timer.clock)?);
-        let old = timer.encode(Unit::Nanos, now);
+        }
         if call.number == Sysno::timerfd_gettime {
-            call.tracee.write_words(call.args[1], old)?;
+            self.tell_timer(call, key)?;
         } else {
-            let is_relative = call.int(1) & libc::TFD_TIMER_ABSTIME == 0;
-            let deadline = |time| if is_relative { now + time } else { Duration::saturating_sub(time, origin) };
-            let timer = self.timers.0.get_mut(&key).expect("it was just found");
-            timer.has_date = !is_relative && timer.clock == libc::CLOCK_REALTIME;
-            timer.set(Unit::Nanos, call.tracee.read_words(call.args[2])?, deadline)?;
-            call.tracee.write_words(call.args[3], old)?;
+            self.set_timer(call, key)?;
             if poll(&mut [PollFd::new(file.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1) {
                 nix::unistd::read(file, &mut [0; 8]).doing("reset a timer")?;
             }
@@ -150,9 +287,9 @@ impl Tracer {
     }
 
     pub(in crate::tracer) fn forget_closed_timers(&mut self) {
-        self.timers
-            .0
-            .retain(|(process, fd), _| fd.is_none_or(|fd| self.processes[process].descriptors.get(fd).is_ok()));
+        self.timers.0.retain(|(process, name), _| {
+            !matches!(name, Name::File(fd) if self.processes[process].descriptors.get(*fd).is_err())
+        });
     }
 
     /// The end of a descriptor can be that of a timer or of a lock.
@@ -161,9 +298,9 @@ impl Tracer {
         self.process(call.process).descriptors.clear();
         let result = call.run()?;
         match call.number {
-            Sysno::close => drop(self.timers.0.remove(&(call.process, Some(call.int(0))))),
+            Sysno::close => drop(self.timers.0.remove(&(call.process, Name::File(call.int(0))))),
             Sysno::close_range => self.forget_closed_timers(),
-            _ => drop(self.timers.0.remove(&(call.process, Some(result as i32)))),
+            _ => drop(self.timers.0.remove(&(call.process, Name::File(result as i32)))),
         }
         self.wake(|until| matches!(until, Until::Released));
         self.notice_hangups(call)?;

@@ -1,4 +1,4 @@
-//! Calls that wait for descriptors, children or locks. The kernel runs each without waiting, and if nothing comes, the thread is
+//! Calls that wait for descriptors or children. The kernel runs each without waiting, and if nothing comes, the thread is
 //! parked.
 
 use std::os::fd::OwnedFd;
@@ -66,13 +66,18 @@ impl Tracer {
 
     pub(super) fn epoll(&mut self, call: &mut Call) -> Result<Step> {
         let epoll = self.first_descriptor(call)?.fd;
+        let timeout = if call.number == Sysno::epoll_pwait2 { call.timespec(3)? } else { milliseconds(call, 3) };
         // A `signalfd` is ready only for its own process.
-        let result = if self.job(call.tracee).has_signalfd { call.run_with(3, 0)? } else { take_events(call, &epoll)? };
+        let result = if self.job(call.tracee).has_signalfd {
+            call.run_as(Sysno::epoll_wait, [call.args[0], call.args[1], call.args[2], 0, 0, 0])?
+        } else {
+            take_events(call, &epoll)?
+        };
         if !is_nothing(result) {
             return Ok(Step::Answer(result));
         }
-        let mask = if call.number == Sysno::epoll_pwait { call.args[4] } else { 0 };
-        let deadline = milliseconds(call, 3).map(|time| call.began + time);
+        let mask = if call.number == Sysno::epoll_wait { 0 } else { call.args[4] };
+        let deadline = timeout.map(|time| call.began + time);
         let wait = Wait { until: Until::Ready(vec![(epoll, PollFlags::POLLIN)]), deadline };
         self.park(call, wait, Interruption::FailsUnder(mask), 0)
     }
@@ -141,23 +146,6 @@ impl Tracer {
             // Each end of a process announces a signal.
             return self.park(call, Wait { until: Until::Signal, deadline: None }, Interruption::MayRestart, 0);
         }
-        Ok(Step::Answer(result))
-    }
-
-    pub(super) fn lock(&mut self, call: &mut Call) -> Result<Step> {
-        let command = call.int(1);
-        call.detail = format!("{}, {command}", call.int(0));
-        let at_once = match command {
-            _ if call.number == Sysno::flock => command | libc::LOCK_NB,
-            libc::F_SETLKW => libc::F_SETLK,
-            libc::F_OFD_SETLKW => libc::F_OFD_SETLK,
-            _ => command,
-        };
-        let result = call.run_with(1, at_once as u64)?;
-        if at_once != command && result == failure(Errno::EAGAIN) {
-            return self.park(call, Wait { until: Until::Released, deadline: None }, Interruption::MayRestart, 0);
-        }
-        self.wake(|until| matches!(until, Until::Released));
         Ok(Step::Answer(result))
     }
 }
