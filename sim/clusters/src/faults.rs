@@ -93,7 +93,10 @@ pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
         FaultKind::SlowNetwork { node, longest, split_ppm } => (
             Kind::SlowNetwork,
             node,
-            format!("has its traffic delayed by up to {longest:?}, and {} of it split (UDP: lost or doubled)", percent(split_ppm)),
+            format!(
+                "has its traffic delayed by up to {longest:?}, and {} of it split (UDP: lost or doubled)",
+                percent(split_ppm)
+            ),
         ),
         FaultKind::Reset { node, ppm } => (Kind::Reset, node, format!("has {} of its connections reset", percent(ppm))),
         FaultKind::SlowDisk { node, calls, ppm, longest } => {

@@ -114,8 +114,8 @@ def hasty():
     say(connection.send(b"late"), attempt(connection.recv, 9))
 
 
-def datagram():
-    sockets.socket(type=sockets.SOCK_DGRAM).sendto(b"x", FIRST)
+def corked():
+    sockets.socket(type=sockets.SOCK_DGRAM).sendto(b"x", sockets.MSG_MORE, FIRST)
 
 
 def journal():

@@ -146,6 +146,32 @@ fn a_slow_network_splits_bytes_and_keeps_their_order() {
 
 #[test]
 #[ignore = "needs the supervisor's rights, and Python"]
+fn datagrams_meet_the_faults_of_the_network() {
+    let echoes = |kind| {
+        let command = |function| ["/usr/bin/python3", "-SI", "datagrams.py", function].map(String::from).into();
+        let mut plan = plan("echo", None, kind);
+        plan.nodes[0].start = command("serve");
+        plan.clients.push(client(command("count")));
+        let lines = play(&plan).clients.remove(0).output;
+        let numbers: Vec<u8> = texts(&lines, "echo ").iter().map(|number| number.parse().unwrap()).collect();
+        assert_eq!((numbers.first(), numbers.last()), (Some(&0), Some(&199)));
+        (numbers, texts(&lines, "refused").len())
+    };
+    assert_eq!(echoes(FaultKind::Pause { node: 0 }), ((0..200).collect(), 0));
+    for (kind, is_refused) in [(FaultKind::Partition { cuts: vec![(0, 1)] }, false), (POWER_LOSS, false), (KILL, true)]
+    {
+        let (numbers, refusals) = echoes(kind);
+        assert!(numbers.is_sorted() && (95..105).contains(&numbers.len()), "{numbers:?}");
+        assert_eq!(refusals > 5, is_refused);
+    }
+    let (numbers, _) =
+        echoes(FaultKind::SlowNetwork { node: 0, longest: Duration::from_millis(80), split_ppm: ALWAYS / 4 });
+    let distinct = numbers.iter().collect::<BTreeSet<_>>().len();
+    assert!(!numbers.is_sorted() && distinct < 200 && distinct < numbers.len(), "{numbers:?}");
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
 fn a_paused_node_takes_connections_and_then_holds_the_writer_back() {
     assert_eq!(seen("dial", FaultKind::Pause { node: 0 }), ["1 dial None"; 2]);
     let mut plan = plan("sink", Some("flood"), FaultKind::Pause { node: 0 });
@@ -297,7 +323,7 @@ fn an_ending_says_what_went_wrong() {
         (|plan| plan.nodes[0].start = shell("mkdir $DATA/lock; sleep 99"), "after the faults: it exited with code 1"),
         (|plan| plan.final_client = Some(client(shell("sleep 99"))), "client did not finish in time"),
         (|plan| plan.clients.push(client(shell("exit 4"))), "client exited with code 4"),
-        (|plan| plan.clients.push(client(python("datagram"))), "does not support UDP between hosts"),
+        (|plan| plan.clients.push(client(python("corked"))), "does not support MSG_MORE for UDP"),
         (
             |plan| plan.faults[0].kind = FaultKind::Action(Action { node: 0, command: shell("sleep 99") }),
             "never succeeded on n1",

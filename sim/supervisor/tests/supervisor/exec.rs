@@ -17,6 +17,7 @@ fn each_imitated_call_acts_like_the_kernel_s() {
         assert_eq!(found.split("PASS seed").next().unwrap(), expected, "seed {seed}");
     }
     let (film, calls) = (fs::read_to_string(place.path("film")).unwrap(), place.run(0, "sim exec --calls"));
+    let film = film + &crate::comparison::calls_of_threads();
     let imitated = calls.lines().filter_map(|line| line.strip_prefix("imitated\t"));
     // These two never return, so the film has only the ends of their threads.
     assert_eq!(

@@ -1,0 +1,26 @@
+//! Programs that must print the same under the supervisor as on the real kernel.
+
+use crate::Place;
+
+/// Returns the film of the last run.
+fn compare(place: &Place, program: &str) -> String {
+    let expected = place.run(0, program);
+    for seed in 0..effort::scaled(60) {
+        let found = place.run(0, &format!("sim exec --seed {seed} --twice --film film -- {program}"));
+        assert_eq!(found.split("PASS seed").next().unwrap(), expected, "seed {seed}");
+    }
+    std::fs::read_to_string(place.path("film")).unwrap()
+}
+
+/// Compares the calls of `threads.c`, and returns their film.
+pub fn calls_of_threads() -> String {
+    let place = Place::new();
+    place.run(0, "cc -Wall -Wextra -Werror -pthread threads.c -o threads");
+    compare(&place, "./threads")
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
+fn sockets_within_a_host_act_like_the_kernel_s() {
+    compare(&Place::new(), "python3 -SI sockets.py");
+}
