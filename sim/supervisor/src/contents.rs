@@ -75,6 +75,10 @@ impl Contents {
         file.set_len(self.len as u64)
     }
 
+    pub fn page_count(&self) -> usize {
+        self.pages.len()
+    }
+
     /// The last page ends with the file.
     fn page(&self, number: usize) -> &[u8] {
         let whole = self.pages.get(&number).map_or(&ZEROS[..], |page| page.as_slice());

@@ -40,7 +40,7 @@ pub struct Call {
     /// The process for whose lock of a file it waits.
     pub lock_holder: Option<Pid>,
     pub may_have_signal: bool,
-    /// How many bytes the earlier attempts have moved.
+    /// How many bytes, requests or events the earlier attempts have moved.
     pub moved: u64,
     /// How many messages of a batch they have finished.
     pub messages: u32,

@@ -113,6 +113,7 @@ impl Tracer {
         self.process(call.process).descriptors.clear();
         self.forget_closed_timers();
         self.timers.forget_posix(call.process);
+        self.forget_aio(call.process);
         self.release(call.tracee);
         Ok(Step::Continued(0))
     }
@@ -167,6 +168,7 @@ impl Tracer {
             self.notices.push_back(Notice::Exited { job, exit });
         }
         self.processes.remove(&process);
+        self.forget_aio(process);
         self.timers.forget(process);
         self.reap_killed()?;
         // As process 1, the tracer inherits the zombies of a parent that has ended.

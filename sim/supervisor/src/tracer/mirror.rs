@@ -1,8 +1,8 @@
 //! Records the changes of the data directory, and undoes some of them at a power loss.
 //!
 //! The real directory is in memory, and plays the page cache. A write through a mapping makes no call, so the mirror compares
-//! the data of such a file with a copy at each sync and each printed line. In the end, and before a power loss, it compares the whole
-//! directory with its recording, so a change that it has missed cannot pass for a bug of the program.
+//! the data of such a file with a copy at each sync and each printed line, and at some waits. In the end, and before a power loss,
+//! it compares the whole directory with its recording, so a change that it has missed cannot pass for a bug of the program.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,6 +19,12 @@ use crate::recording::{Boot, Change, Disk, Event, Fault, Inode, Names, Node, Rec
 use crate::run::Injection;
 use crate::tree::{self, ATTRIBUTES, Tree};
 
+/// How many pages of mapped files may be compared at waits: so many at first, and one more for each wait.
+const SAMPLED_PAGES: usize = 10_000;
+
+/// To look at a file at all costs about as much as so many pages.
+const PAGES_OF_LOOK: usize = 8;
+
 pub struct Mirror {
     path: PathBuf,
     pub device: u64,
@@ -31,6 +37,8 @@ pub struct Mirror {
     lengths: BTreeMap<Inode, usize>,
     attributes: BTreeMap<Inode, Attributes>,
     mapped: BTreeMap<Inode, Mapped>,
+    /// See [`SAMPLED_PAGES`].
+    sample_budget: usize,
     /// The start of a line of standard output.
     line: Vec<u8>,
 }
@@ -57,8 +65,19 @@ impl Mirror {
         let root = directory.metadata().doing("look at the data directory")?;
         let (names, lengths, attributes, mapped, line) = Default::default();
         let (path, recording) = (directory.into(), Recording { root: root.ino(), ..Recording::default() });
-        let mut mirror =
-            Self { path, device: root.dev(), call: 0, recording, injection, names, lengths, attributes, mapped, line };
+        let mut mirror = Self {
+            path,
+            device: root.dev(),
+            call: 0,
+            recording,
+            injection,
+            names,
+            lengths,
+            attributes,
+            mapped,
+            sample_budget: SAMPLED_PAGES,
+            line,
+        };
         for (path, metadata) in tree::walk(directory).doing("list the data directory")? {
             let path = directory.join(path);
             mirror.rename(vec![(mirror.slot(&path).expect("it is in the directory"), node(&path))]);
@@ -219,6 +238,16 @@ impl Mirror {
             *known = Some(Contents::read(file).doing("read a mapped file")?);
         }
         Ok(())
+    }
+
+    /// For a thread that begins to wait. Meanwhile, Linux may write back what it has left in a mapping.
+    pub fn sample_mapped(&mut self) -> Result<(), Error> {
+        let watched = self.mapped.values().filter_map(|mapped| mapped.known.as_ref());
+        let cost = watched.map(|known| PAGES_OF_LOOK + known.page_count()).sum();
+        self.sample_budget += 1;
+        let Some(rest) = self.sample_budget.checked_sub(cost) else { return Ok(()) };
+        self.sample_budget = rest;
+        self.compare_mapped()
     }
 
     fn compare_mapped(&mut self) -> Result<(), Error> {

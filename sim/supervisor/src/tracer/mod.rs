@@ -57,7 +57,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use self::call::Call;
 pub use self::calls::treatments;
-use self::calls::{Inodes, Policy, Sockets, Timers, UPTIME};
+use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
 use self::descriptors::DescriptorCache;
 use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
@@ -66,7 +66,7 @@ pub use self::mirror::Mirror;
 use self::network::Network;
 pub use self::output::Keep;
 use self::output::Output;
-use self::schedule::{Schedule, Wait};
+use self::schedule::{Schedule, Until, Wait};
 pub use self::single::{DOWNTIME, trace};
 use self::spinning::{Hints, Spinner};
 use self::watchdog::Watchdog;
@@ -118,6 +118,7 @@ pub struct Tracer {
     timers: Timers,
     sockets: Sockets,
     network: Network,
+    aio: Aio,
     inodes: Inodes,
     /// Those that hidden housekeeping sees.
     hidden_inodes: Inodes,
@@ -282,6 +283,7 @@ impl Tracer {
             timers: Timers::default(),
             sockets: Sockets::default(),
             network: Network::new(settings.latency)?,
+            aio: Aio::default(),
             inodes: Inodes::new()?,
             hidden_inodes: Inodes::new()?,
             clock_page: ClockPage::create().doing("share the clock")?,
@@ -297,9 +299,15 @@ impl Tracer {
                 return Ok(Stop::Notice(notice));
             }
             self.wake_spinners();
-            match self.next_thread(deadline)? {
+            let request_due = self.aio.next().filter(|due| *due < deadline);
+            match self.next_thread(request_due.unwrap_or(deadline))? {
                 Some(tracee) => self.turn(tracee)?,
-                None => return Ok(if self.time < deadline { Stop::Idle } else { Stop::Deadline }),
+                None if request_due.is_some() => self.advance_aio()?,
+                None if self.time < deadline && self.aio.next().is_none() => return Ok(Stop::Idle),
+                None => {
+                    self.time = self.time.max(deadline);
+                    return Ok(Stop::Deadline);
+                }
             }
         }
     }
@@ -366,6 +374,11 @@ impl Tracer {
             Step::Ended => return Ok(()),
             Step::Park(mut wait) => {
                 wait.deadline = wait.deadline.map(|steady| self.hosts[self.host].clock.when(steady));
+                if !matches!(wait.until, Until::Stalled)
+                    && let Some(mirror) = self.mirror()
+                {
+                    mirror.sample_mapped()?;
+                }
                 call.has_waited = true;
                 let thread = self.thread(tracee);
                 (thread.call, thread.wait) = (Some(call), Some(wait));

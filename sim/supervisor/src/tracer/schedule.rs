@@ -33,6 +33,8 @@ pub enum Until {
     Woken(Futex),
     /// A process has ended, or may have given up a lock.
     Released,
+    /// An asynchronous request has completed in the context with this address.
+    Completed(u64),
     /// The disk has done its work. No signal ends this wait, or the next one.
     Stalled,
     /// This child of `vfork` has run a program, or has ended.

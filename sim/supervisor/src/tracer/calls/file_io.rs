@@ -39,6 +39,7 @@ pub struct Access {
     pub len: u64,
     /// That of the descriptor before the call, if the call moves it.
     position: Option<u64>,
+    pub appends: bool,
     pub is_direct: bool,
     is_synced: bool,
 }
@@ -62,6 +63,7 @@ impl Access {
             offset: if writes && appends { size } else { start },
             len: MAX_LEN.min(if writes { len } else { len.min(size.saturating_sub(start)) }),
             position: offset.is_none().then_some(start),
+            appends,
             is_direct: flags.contains(OFlag::O_DIRECT),
             is_synced: flags.contains(OFlag::O_DSYNC) || options & (libc::RWF_DSYNC | libc::RWF_SYNC) != 0,
         })

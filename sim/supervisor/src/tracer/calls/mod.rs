@@ -1,6 +1,8 @@
 //! The treatment of each system call. A call that is on no list ends the run, because it might not repeat.
 
+mod aio;
 mod clock;
+mod copies;
 mod datagrams;
 mod file_io;
 mod files;
@@ -25,6 +27,7 @@ use syscalls::Sysno;
 #[cfg_attr(not(test), expect(clippy::enum_glob_use, reason = "this file is a table of these names"))]
 use syscalls::Sysno::*;
 
+pub(super) use self::aio::Aio;
 pub(super) use self::clock::{BEGINNING, UPTIME};
 pub(super) use self::datagrams::Datagrams;
 pub(super) use self::futex::Futex;
@@ -102,6 +105,13 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         truncate | ftruncate => Tracer::resize,
         fallocate => Tracer::allocate,
         fsync | fdatasync | msync | sync | syncfs | sync_file_range => Tracer::sync,
+        sendfile | splice | copy_file_range => Tracer::copy,
+        io_setup => Tracer::aio_setup,
+        io_submit => Tracer::aio_submit,
+        io_getevents | io_pgetevents => Tracer::aio_reap,
+        // Linux cancels no request for a file.
+        io_cancel => |_, _| Err(Errno::EINVAL.into()),
+        io_destroy => Tracer::aio_destroy,
         mmap => Tracer::map,
         mprotect => Tracer::protect,
         mincore => Tracer::residency,
@@ -204,7 +214,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
             return Some(Treatment::Real(None));
         }
 
-        rseq | clone3 | fchmodat2 | sendfile | splice | copy_file_range | io_uring_setup | io_setup | pidfd_open
+        rseq | clone3 | fchmodat2 | tee | vmsplice | cachestat | name_to_handle_at | io_uring_setup | pidfd_open
         | get_mempolicy | set_mempolicy | mbind | pkey_alloc | perf_event_open | userfaultfd => {
             return Some(Treatment::Refused);
         }

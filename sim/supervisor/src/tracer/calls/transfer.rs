@@ -273,6 +273,11 @@ impl Tracer {
             return self.send_datagram(call, &file, bytes);
         }
         self.check_recipient(call, &file)?;
+        self.write_stream(call, file, &buffers)
+    }
+
+    /// Without any buffer, the bytes come from another descriptor.
+    pub(super) fn write_stream(&mut self, call: &mut Call, file: Descriptor, buffers: &Buffers) -> Result<Step> {
         let (status, end, time) = (file.status, self.sockets.end(&file), self.time);
         match end {
             Some(end) if self.network.is_connecting(end) => {
@@ -287,7 +292,7 @@ impl Tracer {
             Some(end) if !self.network.is_open(end) => return Ok(Step::Answer(call.moved as i64)),
             _ => {}
         }
-        let step = self.stream(call, file, PollFlags::POLLOUT, Some(&buffers))?;
+        let step = self.stream(call, file, PollFlags::POLLOUT, Some(buffers))?;
         if let Some(end) = end {
             self.collect(end)?;
             self.deliver_within_host(end)?;
