@@ -47,6 +47,9 @@ pub(crate) struct Node {
     pub setup: Option<String>,
     pub start: String,
     pub ready: Ready,
+    /// The exit codes with which the server may end at any time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exits: Vec<u8>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

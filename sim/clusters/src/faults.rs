@@ -57,6 +57,16 @@ impl Kind {
         matches!(self, Self::DroppedPages | Self::Failover)
     }
 
+    /// Whether a node loses its memory.
+    pub fn is_crash(self) -> bool {
+        matches!(self, Self::Kill | Self::PowerLoss | Self::Failover)
+    }
+
+    /// Whether it is meant for the data on a disk.
+    pub fn needs_disk(self) -> bool {
+        matches!(self, Self::PowerLoss | Self::SlowDisk | Self::DiskErrors | Self::FullDisk | Self::DroppedPages)
+    }
+
     pub fn list(kinds: &BTreeSet<Self>) -> String {
         FaultName::list(kinds.iter().map(|kind| NAMES[*kind as usize].1))
     }

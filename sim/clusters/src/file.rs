@@ -119,7 +119,7 @@ fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
 fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
     let mut nodes = Vec::new();
     for item in list.list() {
-        let table = item.table(&["count", "data", "setup", "start", "ready"])?;
+        let table = item.table(&["count", "data", "setup", "start", "ready", "exits"])?;
         let count = table.get("count", |item| item.number(1..=MAX_NODES))?.unwrap_or(1);
         let data = |item: Item<'_>| match count {
             1 => text(item),
@@ -128,6 +128,7 @@ fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
         let node = Node {
             data: table.get("data", data)?,
             setup: table.get("setup", text)?,
+            exits: table.get("exits", exit_codes)?.unwrap_or_default(),
             start: text(table.one_of("node", &["start"])?)?,
             ready: match client {
                 Client::BuiltIn(client) => table.get("ready", ready)?.unwrap_or(Ready::Port(client.port())),
@@ -140,6 +141,10 @@ fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
         return Err(list.flaw(format!("the cluster has {} nodes", nodes.len()), format!("give it 1 to {MAX_NODES}")));
     }
     Ok(nodes)
+}
+
+fn exit_codes(list: Item<'_>) -> Result<Vec<u8>, Flaw> {
+    list.list().into_iter().map(|item| Ok(item.number(0..=u8::MAX.into())? as u8)).collect()
 }
 
 fn ready(item: Item<'_>) -> Result<Ready, Flaw> {
@@ -238,6 +243,7 @@ pub(crate) mod tests {
             ("#top", "environment = { N2 = 'x' }", 3, "another name"),
             ("#top", "[[node]]\ncount = 5\nstart = 'x'", 3, "10 nodes"),
             ("count = 5", "duration = '1s'", 5, "move it to the top"),
+            ("count = 5", "exits = [256]", 5, "from 0 to 255"),
             ("count = 5", "ready = 70000", 5, "a port, or a command"),
             ("count = 5", "count = 2\ndata = 'db'", 6, "use $DATA"),
             ("start = 'db'", "", 4, "add `start`"),

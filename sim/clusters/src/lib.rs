@@ -9,7 +9,7 @@
 //! | `faults`, `draw`, `scenario` | the kinds of faults, and those that a seed chooses |
 //! | `site` | finds and hashes the programs on this machine, and runs the setups once |
 //! | `plan`, `worker` | turn a scenario into a plan of the supervisor, and play that in another process |
-//! | `run`, `timeline`, `crash`, `verdict` | put events, logs and operations in order, and judge them |
+//! | `run`, `timeline`, `crash`, `vacuity`, `verdict` | put events, logs and operations in order, and judge them |
 //! | `shrink`, `why`, `page` | explain a failure |
 //! | `system`, `cli` | offer all this to the core and to the user |
 //!
@@ -33,6 +33,7 @@ mod shrink;
 mod site;
 mod system;
 mod timeline;
+mod vacuity;
 mod verdict;
 mod why;
 mod worker;

@@ -79,7 +79,7 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan
 }
 
-fn node(place: usize, Node { data, setup, start, ready }: &Node, paths: &Paths) -> supervised::Node {
+fn node(place: usize, Node { data, setup, start, ready, .. }: &Node, paths: &Paths) -> supervised::Node {
     let (name, address) = (name(place), Ipv4Addr::new(127, 0, 1, place as u8 + 1));
     let data = paths.folder.join(data.clone().unwrap_or_else(|| format!("/run/data/{name}")));
     let ready = match ready {

@@ -14,8 +14,11 @@ use sim_supervisor::cluster::{Branch, Line, Outcome};
 use crate::error::Error;
 use crate::scenario::Scenario;
 use crate::site::Site;
-use crate::timeline::{Timeline, What};
+use crate::timeline::{Timeline, What, printable};
 use crate::{NAME, plan, verdict, worker};
+
+/// How many runs may be filmed to find two that differ.
+const FILMED_RUNS: usize = 4;
 
 pub(crate) struct Run {
     pub report: Report<Remarks>,
@@ -42,8 +45,15 @@ impl Run {
     pub fn confirmed(scenario: &Scenario) -> Self {
         let Self { mut report, timeline } = Self::once(scenario, None);
         if !report.outcome.is_pass() {
+            let first_failure = report.outcome.clone();
             let first = RefCell::new(Some(report));
             report = isolation::twice(|| first.take().unwrap_or_else(|| Self::once(scenario, None).report));
+            if let (Verdict::Determinism(found), Some(failure)) = (&mut report.outcome, first_failure.finding()) {
+                found.evidence.push(format!("  {}", failure.message));
+                found.evidence.extend(failure.evidence.iter().map(|line| format!("  {line}")));
+                let difference = first_difference(scenario).unwrap_or_else(|error| error.to_string());
+                found.evidence.extend(difference.lines().map(printable));
+            }
         }
         Self { report, timeline }
     }
@@ -69,7 +79,7 @@ impl Run {
         let judgement = scenario.cluster.judge()?.check(text.as_bytes());
         let timeline = Timeline::of(scenario, &outcome, &history, judgement.as_ref().ok());
         let report = Report {
-            outcome: verdict::of(&outcome.ending, &judgement, &timeline),
+            outcome: verdict::of(scenario.cluster.promise, &outcome, &judgement, &timeline),
             digest: format!("{:016x}", outcome.digest),
             counts: count(scenario, &outcome, &timeline),
             checks: judgement.as_ref().map(checks).unwrap_or_default(),
@@ -82,6 +92,21 @@ impl Run {
         };
         Ok(Self { report, timeline })
     }
+}
+
+/// Names the first call in which two runs differ. Films are large, so only these further runs have them.
+fn first_difference(scenario: &Scenario) -> Result<String, Error> {
+    let site = Site::of(&scenario.cluster)?;
+    let mut plan = plan::of(scenario, &site.paths);
+    plan.is_filmed = true;
+    let film = || worker::play(&plan, &site.disks).map(|(outcome, _)| outcome.film.expect("the run is filmed"));
+    let first = film()?;
+    for _ in 1..FILMED_RUNS {
+        if let (difference, false) = sim_supervisor::compare_films(&first, &film()?) {
+            return Ok(format!("in two further runs, {difference}"));
+        }
+    }
+    Ok(format!("{FILMED_RUNS} further runs made the same calls, so the first different one is unknown"))
 }
 
 fn checks(judgement: &Judgement) -> Vec<(String, u64)> {

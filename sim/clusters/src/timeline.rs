@@ -12,7 +12,7 @@ use sim_core::report::moment;
 use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
 
 use crate::cluster::name;
-use crate::crash;
+use crate::crash::{self, Unprovoked};
 use crate::faults::{About, Kind};
 use crate::scenario::Scenario;
 
@@ -41,8 +41,8 @@ pub(crate) enum What {
     Event,
     /// A server has ended by itself.
     Exit {
-        /// Whether it has crashed, although its disk was sound.
-        is_crash: bool,
+        /// `None` if it does not count against the server.
+        unprovoked: Option<Unprovoked>,
     },
     Fault {
         /// Among those of the scenario.
@@ -58,6 +58,7 @@ pub(crate) enum What {
         since_us: u64,
         answer: Answer,
         writes: bool,
+        observes: bool,
         is_blamed: bool,
     },
 }
@@ -128,8 +129,8 @@ impl Timeline {
             EventKind::Started { node } => on(node, "starts"),
             EventKind::Ready { node } => on(node, "is ready"),
             EventKind::Exited { node, exit } => {
-                let is_crash = crash::is_unprovoked(scenario, outcome, node, time, exit);
-                (Some(node), format!("{} {exit}", name(node)), What::Exit { is_crash })
+                let unprovoked = crash::judge(scenario, outcome, node, time, exit);
+                (Some(node), format!("{} {exit}", name(node)), What::Exit { unprovoked })
             }
             EventKind::Destroyed { ref changes, .. } if changes.is_empty() => return,
             EventKind::Destroyed { node, ref changes } => {
@@ -169,6 +170,7 @@ impl Timeline {
                 since_us: micros(time(operation.first_line)),
                 answer: operation.outcome,
                 writes: operation.writes,
+                observes: operation.observes,
                 is_blamed: blamed.contains(&place),
             };
             let node = operation.node.filter(|number| (1..=nodes).contains(number)).map(|number| number - 1);

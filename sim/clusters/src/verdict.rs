@@ -2,17 +2,19 @@
 //!
 //! A limit of the supervisor comes first, because nothing in such a run can be trusted. A wrong answer comes before a cluster
 //! that does not recover, and that before a server that has crashed and come back. A cluster that fails before any fault has
-//! tested nothing, and most likely its file is wrong.
+//! tested nothing, and most likely its file is wrong. A server that a refused call has stopped is not to blame, but no
+//! refusal excuses a wrong answer.
 
 use checkers::history::Outcome as Answer;
-use sim_clients::{Judgement, Symptom, Verdict as Judged};
+use sim_clients::{Judgement, Promise, Symptom, Verdict as Judged};
 use sim_core::verdict::{Finding, Verdict};
-use sim_supervisor::cluster::{Ending, Exit};
+use sim_supervisor::cluster::{Ending, Exit, Outcome, Refusals};
 
 use crate::cluster::name;
-use crate::crash::begins_panic;
+use crate::crash::{Unprovoked, begins_panic, reports_exception};
 use crate::plan::{FINAL_CLIENT, FIRST_CLIENT};
 use crate::timeline::{Entry, Timeline, What, printable};
+use crate::vacuity::{self, Vacuity};
 
 /// About how many entries of the time line a finding quotes.
 const QUOTED: usize = 16;
@@ -22,7 +24,41 @@ const RECENT_US: u64 = 100_000;
 
 type Class = fn(Finding) -> Verdict;
 
-pub(crate) fn of(ending: &Ending, judgement: &Result<Judgement, sim_clients::Error>, timeline: &Timeline) -> Verdict {
+pub(crate) fn of(
+    promise: Promise,
+    outcome: &Outcome,
+    judgement: &Result<Judgement, sim_clients::Error>,
+    timeline: &Timeline,
+) -> Verdict {
+    match of_ending(&outcome.ending, judgement, timeline) {
+        Verdict::Pass => vacuity::of(promise, &outcome.storage, timeline)
+            .map_or(Verdict::Pass, |Vacuity { anomaly, message }| {
+                Verdict::Vacuous(finding("faults", anomaly, &message, timeline))
+            }),
+        failure => with_refusals(failure, &outcome.refusals),
+    }
+}
+
+fn with_refusals(mut verdict: Verdict, refusals: &Refusals) -> Verdict {
+    use Verdict::{GaveUp, Liveness, Panic, Rule, Safety, Vacuous};
+    if let Liveness(found) | Panic(found) | Vacuous(found) = &verdict
+        && let Some(excuse) = refusals.excuse(found.node.map(|number| usize::from(number) - 1))
+    {
+        return GaveUp(Finding {
+            checker: "supervisor".into(),
+            anomaly: "refused-call".into(),
+            message: excuse,
+            ..found.clone()
+        });
+    }
+    if let Safety(found) | Rule(found) | Liveness(found) | Panic(found) | Vacuous(found) | GaveUp(found) = &mut verdict
+    {
+        found.evidence.extend(refusals.note());
+    }
+    verdict
+}
+
+fn of_ending(ending: &Ending, judgement: &Result<Judgement, sim_clients::Error>, timeline: &Timeline) -> Verdict {
     let judged = judgement.as_ref().map(|judgement| &judgement.verdict);
     let found = |checker, anomaly, message: &str| finding(checker, anomaly, message, timeline);
     match (ending, judged) {
@@ -36,7 +72,11 @@ pub(crate) fn of(ending: &Ending, judgement: &Result<Judgement, sim_clients::Err
         (Ending::Completed, Ok(Judged::Vacuous(why))) => Verdict::Vacuous(found("history", "nothing-tested", why)),
         (Ending::Completed, Ok(Judged::Undecided(why))) => Verdict::GaveUp(found("history", "undecided", why)),
         (Ending::Completed, Err(why)) => Verdict::GaveUp(found("history", "malformed", &why.to_string())),
-        _ => unfinished(ending, timeline),
+        _ => match unfinished(ending, timeline) {
+            // A client often fails because its server has.
+            Verdict::GaveUp(_) if let Some(crash) = first_crash(timeline) => Verdict::Panic(crash),
+            verdict => verdict,
+        },
     }
 }
 
@@ -85,14 +125,18 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
 }
 
 fn first_crash(timeline: &Timeline) -> Option<Finding> {
-    let place = timeline.entries.iter().position(|entry| entry.what == What::Exit { is_crash: true })?;
-    let Entry { at_us, node, text, .. } = &timeline.entries[place];
+    let place = timeline.entries.iter().position(|entry| matches!(entry.what, What::Exit { unprovoked: Some(_) }))?;
+    let Entry { at_us, node, text, what } = &timeline.entries[place];
+    let (anomaly, why) = match what {
+        What::Exit { unprovoked: Some(Unprovoked::Crash) } => ("crash", "its disk had reported no error"),
+        _ => ("exit", "no fault gave it a cause; if it may, list the code under `exits` of its [[node]]"),
+    };
     Some(Finding {
         evidence: last_words(&timeline.entries[..=place], *node),
         node: node.map(|node| node as u8 + 1),
         event: place as u64 + 1,
         time_us: *at_us,
-        ..finding("server", "crash", &format!("{text}, although its disk had reported no error"), timeline)
+        ..finding("server", anomaly, &format!("{text}, although {why}"), timeline)
     })
 }
 
@@ -103,7 +147,7 @@ fn last_words(entries: &[Entry], node: Option<usize>) -> Vec<String> {
     let (earlier, last) = said.split_at(said.len().saturating_sub(QUOTED));
     // A stack trace often pushes the reason out of the last lines.
     let life = earlier.iter().rev().take_while(|entry| entry.what == What::Log);
-    let reason = life.filter(|entry| begins_panic(&entry.text)).last();
+    let reason = life.filter(|entry| begins_panic(&entry.text) || reports_exception(&entry.text)).last();
     let reason = reason.into_iter().flat_map(|entry| [entry.line(), "...".into()]);
     reason.chain(last.iter().map(|entry| entry.line())).collect()
 }
@@ -142,7 +186,7 @@ mod tests {
             let read = format!(r#"{{"client":0,"kind":"read","call_ts":2,"return_ts":3,"output":{read}}}"#);
             let history = [write(0), write(1), write(2), read].join("\n");
             let judge = sim_clients::Judge::new(sim_clients::Promise::Linearizable, Some("register")).unwrap();
-            of(ending, &judge.check(history.as_bytes()), &Timeline::default()).signature()
+            of_ending(ending, &judge.check(history.as_bytes()), &Timeline::default()).signature()
         };
         let down = Ending::NotReadyAgain { node: "n1".into(), why: String::new() };
         let failed = |client: &str, code| Ending::ClientFailed { client: client.into(), exit: Exit::Code(code) };

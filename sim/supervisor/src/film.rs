@@ -70,7 +70,8 @@ pub fn diff(left: &Path, right: &Path) -> Result<(String, bool), Error> {
     Ok(compare(&left?, &right?))
 }
 
-pub(crate) fn compare(left: &str, right: &str) -> (String, bool) {
+/// Like [`diff`], for the texts of two films.
+pub fn compare(left: &str, right: &str) -> (String, bool) {
     let [left, right] = [left, right].map(|film| film.trim_end().lines().skip(1).collect::<Vec<_>>());
     let same = left.iter().zip(&right).take_while(|(left, right)| left == right).count();
     if left == right {

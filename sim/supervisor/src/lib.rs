@@ -9,7 +9,7 @@
 //! | `kernel` | safe functions around the system calls that need `unsafe` |
 //! | `contents`, `tree`, `recording` | a file and a directory as data, and the changes that a run has made to them |
 //! | `processor` | the one processor that programs see, and what the supervisor knows about machine code |
-//! | `run`, `film` | what a run gets and gives, and the list of its calls |
+//! | `run`, `film`, `refusal` | what a run gets and gives, the list of its calls, and those that were refused |
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
 //! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
@@ -35,6 +35,7 @@ mod film;
 mod kernel;
 mod processor;
 mod recording;
+mod refusal;
 mod run;
 mod sandbox;
 mod tracer;
@@ -44,4 +45,4 @@ pub mod worker;
 
 pub use cli::{Command, add_subjects, main, run_as_worker};
 pub use error::Error;
-pub use film::{diff, is_film};
+pub use film::{compare as compare_films, diff, is_film};

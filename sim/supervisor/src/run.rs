@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::recording::{Boot, Fault, Recording};
+use crate::refusal::Refusals;
 use crate::tree::Tree;
 
 /// With the files of the machine, this decides a run.
@@ -62,6 +63,7 @@ pub struct Outcome {
     pub time: Duration,
     /// The end of standard output and standard error.
     pub last_output: String,
+    pub refusals: Refusals,
     pub film: Option<String>,
     pub recording: Option<Recording>,
 }

@@ -35,7 +35,8 @@ pub struct Operation {
     pub(super) is_final: bool,
     /// Whether it may change something. Of a scenario file, only the statement that commits a write counts.
     pub writes: bool,
-    pub(super) observes: bool,
+    /// Whether its answer tells something about the data.
+    pub observes: bool,
     /// What a session of a scenario file has sent. Empty for other operations.
     #[serde(skip)]
     pub(super) sql: String,

@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "the programs are real, and so are their files")]
 
 mod clients;
+mod verdicts;
 
 use std::fs;
 use std::process::Command;

@@ -164,6 +164,10 @@ impl Options {
                 (result, _) => result,
             };
         }
+        let has_failed = report.findings.iter().any(|finding| finding.is_confirmed);
+        if !has_failed && !report.findings.is_empty() {
+            result = result.and(Err(Stop::DoesNotRepeat("two runs of the check on one image differ".into())));
+        }
         let (verdict, reason) = match result {
             Ok(()) => (Verdict::Pass, None),
             Err(Stop::GaveUp(reason)) => (Verdict::GaveUp, Some(reason)),
@@ -172,7 +176,7 @@ impl Options {
             Err(Stop::Error(error)) if report.findings.is_empty() => return Err(error),
             Err(Stop::Error(error)) => (Verdict::Fail, Some(error.to_string())),
         };
-        let verdict = if report.findings.is_empty() { verdict } else { Verdict::Fail };
+        let verdict = if has_failed { Verdict::Fail } else { verdict };
         Ok(Searched { verdict, seed: run.seed, stopped: reason, report })
     }
 }
@@ -238,6 +242,7 @@ impl Searched {
                 lines.push(format!("    the power fails after call {}", loss.after_call));
             }
             lines.extend((finding.needs_names == Names::Strict).then(|| "  this image needs --names strict".into()));
+            lines.extend((!finding.is_confirmed).then(|| "  a second check has passed this image".into()));
             lines.extend(place(folder, number, finding).map(|place| format!("  the image is in {}", place.display())));
             lines.push(format!("  the check says:\n{}", indented(&finding.check_output)));
         }

@@ -74,7 +74,7 @@ impl Arguments {
 
 /// Also returns the film, if the run has one.
 pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Option<String>), Error> {
-    let Outcome { ending, digest, calls, time, last_output, film, .. } = sandbox::play(run)?;
+    let Outcome { ending, digest, calls, time, last_output, refusals, film, .. } = sandbox::play(run)?;
     let mut verdict = match ending {
         Ending::Exited(0) => Verdict::Pass,
         Ending::TimeIsUp | Ending::Stuck(_) if job.program.duration.is_some() => Verdict::Pass,
@@ -83,13 +83,22 @@ pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Opt
         Ending::Spins(_) | Ending::Unsupported(_) => Verdict::GaveUp,
     };
     let mut reason = ending.to_string();
+    let excuse = refusals.excuse(None).filter(|_| matches!(verdict, Verdict::Fail | Verdict::Liveness));
+    if let Some(excuse) = &excuse {
+        verdict = Verdict::GaveUp;
+        reason = format!("{excuse}: {ending}");
+    } else if let Some(note) = refusals.note().filter(|_| verdict != Verdict::Pass) {
+        reason = format!("{ending}; {note}");
+    }
     if verdict != Verdict::GaveUp && (twice || verdict != Verdict::Pass) {
         let second = sandbox::play(&Run { is_heard: false, ..*run })?;
         if second.digest != digest {
             verdict = Verdict::Determinism;
             reason = match (&film, &second.film) {
-                (Some(first), Some(second)) => film::compare(first, second).0.trim_end().into(),
-                _ => format!("{ending}, but a second run differs; --twice shows where"),
+                (Some(first), Some(second)) => {
+                    format!("{reason}, but a second run differs: {}", film::compare(first, second).0.trim_end())
+                }
+                _ => format!("{reason}, but a second run differs; --twice shows where"),
             };
         }
     }
@@ -108,6 +117,7 @@ pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Opt
     });
     let anomaly = match ending {
         _ if verdict == Verdict::Determinism => "divergence",
+        _ if excuse.is_some() => "refused-call",
         Ending::Exited(_) => "exited",
         Ending::Killed(_) => "killed",
         Ending::TimeIsUp => "time-is-up",

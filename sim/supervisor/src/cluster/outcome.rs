@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::refusal::Refusals;
 use crate::run::{Counts, Exit, Line, Printed};
+use crate::tracer::Storage;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -26,6 +28,11 @@ pub struct Outcome {
     pub programs: BTreeSet<PathBuf>,
     /// For `sim diff`, if the plan asks for it.
     pub film: Option<String>,
+    #[serde(default)]
+    pub refusals: Refusals,
+    /// For each node, where it has kept its data.
+    #[serde(default)]
+    pub storage: Vec<Storage>,
 }
 
 /// Nodes and clients have their names here.

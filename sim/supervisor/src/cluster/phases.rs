@@ -212,6 +212,8 @@ impl Cluster<'_> {
         let tracer = self.hosts.tracer;
         Outcome {
             ending,
+            refusals: tracer.fallbacks.refusals(),
+            storage: (0..self.plan.nodes.len()).map(|node| tracer.storage(node)).collect(),
             digest: tracer.film.digest,
             time: tracer.time,
             clients: self.clients,

@@ -44,6 +44,7 @@ pub struct Check<'a> {
     pub data: &'a Path,
 }
 
+#[derive(Clone)]
 pub(super) struct Failure {
     pub kind: Kind,
     /// The last line of the output, without its numbers.

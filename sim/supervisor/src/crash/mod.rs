@@ -4,6 +4,7 @@
 //! power loss during the recovery. Failures with the same symptom form one *finding*, so that a frequent one hides no other.
 
 mod check;
+mod controls;
 mod draw;
 mod explain;
 mod shrink;
@@ -23,6 +24,7 @@ use self::explain::Explanation;
 pub use self::explain::Fate;
 use crate::error::Error;
 use crate::recording::{Change, Disk, Fault, Names, Pieces, Recording};
+use crate::refusal::Refusals;
 use crate::run::{Data, Ending, Injection, Outcome, Run};
 use crate::sandbox;
 use crate::tree::Tree;
@@ -94,6 +96,8 @@ pub struct Finding {
     /// The rest is about the first of these images, after it was shrunk.
     pub seed: u64,
     pub check_output: String,
+    /// Whether the check has failed on the image a second time.
+    pub is_confirmed: bool,
     pub needs_names: Names,
     /// That of the program, and perhaps one during its recovery.
     pub power_losses: Vec<Explanation>,
@@ -109,6 +113,17 @@ pub enum Stop {
     DoesNotRepeat(String),
     Vacuous(&'static str),
     Error(Error),
+}
+
+impl Stop {
+    /// The program or its check fails although nothing has gone wrong. That is the user's mistake, unless a call was refused.
+    fn without_fault(what: &str, output: &str, refusals: &Refusals) -> Self {
+        if let Some(excuse) = refusals.excuse(None) {
+            return Self::GaveUp(format!("{excuse}: {what}"));
+        }
+        let note = refusals.note().map(|note| format!("; {note}")).unwrap_or_default();
+        Error::Usage(format!("{what}{note}\n{output}")).into()
+    }
 }
 
 impl From<Error> for Stop {
@@ -134,11 +149,24 @@ pub struct Search<'a> {
     met: Vec<Fault>,
     /// The present run, and its digest.
     run: (Run<'a>, u64),
+    /// The refused calls in spite of which the check has passed.
+    harmless: Refusals,
+    /// Why the search is no pass even if it finds nothing.
+    doubt: Option<Stop>,
 }
 
 impl<'a> Search<'a> {
     pub fn new(plan: &'a Plan<'a>, progress: &'a Progress) -> Self {
-        Self { plan, report: Report::default(), progress, seen: BTreeSet::new(), met: Vec::new(), run: (plan.run, 0) }
+        Self {
+            plan,
+            report: Report::default(),
+            progress,
+            seen: BTreeSet::new(),
+            met: Vec::new(),
+            run: (plan.run, 0),
+            harmless: Refusals::default(),
+            doubt: None,
+        }
     }
 
     fn warn(&mut self, warning: impl Into<String>) {
@@ -152,8 +180,8 @@ impl<'a> Search<'a> {
     }
 
     pub fn run(&mut self) -> Result<(), Stop> {
-        let first = self.record(None)?;
-        self.examine(&first)?;
+        let (first, refusals) = self.record(None)?;
+        self.examine(&first, &refusals)?;
         let share = if self.plan.faults.is_empty() { self.plan.images } else { self.plan.images / 4 };
         self.explore(&first, IMAGES_OF_RUN.min(share as usize * 2 / 3 + 1))?;
         let first = (!self.plan.faults.is_empty()).then_some(first);
@@ -162,7 +190,7 @@ impl<'a> Search<'a> {
             let (before, dice) = (self.report.images, &mut Dice::of([self.run.0.seed, 1, 0, 0]));
             let injection =
                 first.as_ref().and_then(|first| draw::injection(first, self.earliest(first), self.plan.faults, dice));
-            let recording = self.record(injection)?;
+            let (recording, _) = self.record(injection)?;
             self.explore(&recording, if injection.is_some() { IMAGES_OF_FAULT } else { IMAGES_OF_RUN })?;
             barren = if self.report.images == before { barren + 1 } else { 0 };
         }
@@ -176,10 +204,10 @@ impl<'a> Search<'a> {
         } else if self.report.images < self.plan.images {
             self.warn("the search ended early, with eight findings of one kind");
         }
-        Ok(())
+        self.doubt.take().filter(|_| self.report.findings.is_empty()).map_or(Ok(()), Err)
     }
 
-    fn record(&mut self, injection: Option<Injection>) -> Result<Recording, Stop> {
+    fn record(&mut self, injection: Option<Injection>) -> Result<(Recording, Refusals), Stop> {
         let first = self.plan.run;
         let seed = match self.report.runs {
             0 => first.seed,
@@ -188,28 +216,31 @@ impl<'a> Search<'a> {
         let run = Run { seed, data: first.data.map(|data| Data { is_recorded: true, injection, ..data }), ..first };
         let outcome = sandbox::play(&run)?;
         self.report.count(&outcome);
-        let Outcome { ending, digest, last_output, recording, .. } = outcome;
+        let Outcome { ending, digest, last_output, refusals, recording, .. } = outcome;
         let recording = recording.expect("the run is recorded");
         let has_fault = draw::first_fault(&recording).is_some();
         self.report.runs += 1;
         self.report.runs_with_faults += u64::from(has_fault);
         self.run = (run, digest);
         self.met.extend(injection.filter(|_| has_fault).map(|injection| injection.fault));
+        self.report.warnings.extend(refusals.note());
         match ending {
-            _ if ending.is_undecided() => Err(Stop::GaveUp(format!("in the program with seed {seed}, {ending}"))),
-            Ending::Exited(0) => Ok(recording),
-            Ending::TimeIsUp | Ending::Stuck(_) if self.plan.may_go_on => Ok(recording),
+            _ if ending.is_undecided() => {
+                return Err(Stop::GaveUp(format!("in the program with seed {seed}, {ending}")));
+            }
+            Ending::Exited(0) => {}
+            Ending::TimeIsUp | Ending::Stuck(_) if self.plan.may_go_on => {}
             // To stop is a right answer to a disk that fails.
-            Ending::Exited(_) if has_fault => Ok(recording),
+            Ending::Exited(_) if has_fault => {}
             _ if has_fault => {
                 self.warn(format!("after a fault of the disk, {}", check::without_numbers(&ending.to_string())));
-                Ok(recording)
             }
-            _ => Err(Error::Usage(format!(
-                "the program fails without any fault, with seed {seed}: {ending}\n{last_output}"
-            ))
-            .into()),
+            _ => {
+                let what = format!("the program fails without any fault, with seed {seed}: {ending}");
+                return Err(Stop::without_fault(&what, &last_output, &refusals));
+            }
         }
+        Ok((recording, refusals))
     }
 
     /// The first moment at which the power may fail. It is behind the end if the run has printed too few lines.
@@ -221,7 +252,7 @@ impl<'a> Search<'a> {
     }
 
     /// Makes sure that the program and its check fit together, and can show anything.
-    fn examine(&mut self, recording: &Recording) -> Result<(), Stop> {
+    fn examine(&mut self, recording: &Recording, refusals: &Refusals) -> Result<(), Stop> {
         let end = recording.events.len();
         let is_change = |&at: &usize| recording.events[at].change.alters();
         let Some(last_change) = (self.earliest(recording)..end).rfind(is_change) else {
@@ -234,13 +265,13 @@ impl<'a> Search<'a> {
             self.warn("all lines come after the last write: does the program flush its standard output?");
         }
         let whole = Disk::at(recording, self.plan.names, end).image(&Pieces::new());
-        if let Some(Failure { output, .. }) = self.plan.check.judge(recording.next_boot, &whole, &lines.concat())? {
-            return Err(Error::Usage(format!("the check fails although nothing is lost:\n{output}")).into());
+        let mut outcome = self.plan.check.play(recording.next_boot, &whole, &lines.concat(), false)?;
+        if let Some(Failure { output, .. }) = Failure::of(&outcome) {
+            outcome.refusals.0.extend(refusals.0.iter().cloned());
+            return Err(Stop::without_fault("the check fails although nothing is lost", &output, &outcome.refusals));
         }
-        if !lines.is_empty() && self.plan.check.judge(recording.next_boot, &Tree::default(), &lines.concat())?.is_none()
-        {
-            self.warn("the check passes an empty directory with all lines, so it notices no lost write");
-        }
+        self.harmless = outcome.refusals;
+        self.doubt = self.run_controls(recording, &whole)?.map(Stop::Vacuous);
         Ok(())
     }
 
@@ -284,9 +315,15 @@ impl<'a> Search<'a> {
         let is_recorded = earlier.is_none() && (nth < RECOVERY_EVERY || nth.is_multiple_of(RECOVERY_EVERY));
         let outcome = self.plan.check.play(loss.disk.recording().next_boot, &image, lines, is_recorded)?;
         self.report.count(&outcome);
-        let Some(failure) = Failure::of(&outcome) else { return Ok(outcome.recording) };
+        let Some(failure) = Failure::of(&outcome) else {
+            self.harmless.0.extend(outcome.refusals.0);
+            return Ok(outcome.recording);
+        };
+        self.report.warnings.extend(outcome.refusals.note());
         let is_same = |finding: &&mut Finding| (finding.kind, &finding.symptom) == (failure.kind, &failure.symptom);
-        if self.plan.allowed.contains(&failure.kind) {
+        if let Some(excuse) = outcome.refusals.without(&self.harmless).excuse(None) {
+            self.doubt = Some(Stop::GaveUp(format!("in the check of an image, {excuse}")));
+        } else if self.plan.allowed.contains(&failure.kind) {
             self.report.allowed_images += 1;
         } else if let Some(known) = self.report.findings.iter_mut().find(is_same) {
             known.images += 1;
@@ -299,27 +336,35 @@ impl<'a> Search<'a> {
     }
 
     fn finding(
-        &self,
+        &mut self,
         loss: Loss<'_>,
         earlier: Option<Loss<'_>>,
         lines: &[u8],
         failure: &Failure,
     ) -> Result<Finding, Stop> {
-        let (run, digest) = &self.run;
-        if sandbox::play(run)?.digest != *digest {
-            return Err(Stop::DoesNotRepeat(format!("two runs of the program with seed {} differ", run.seed)));
+        let (run, digest) = self.run;
+        // The recorded run has happened all the same, and so its image counts.
+        if sandbox::play(&run)?.digest != digest {
+            self.warn(
+                "the program does not repeat, so keep its images with --save; `exec --twice` shows where it differs",
+            );
         }
         let boot = loss.disk.recording().next_boot;
         let same = |image: &Tree| Ok(self.plan.check.judge(boot, image, lines)?.filter(|other| other.is_like(failure)));
-        let shrunk = shrink::shrink(loss, &|image| same(image).map(|failure: Option<Failure>| failure.is_some()))?;
+        let mut shrunk = shrink::shrink(loss, &|image| same(image).map(|failure: Option<Failure>| failure.is_some()))?;
+        let smallest = same(&loss.disk.image(&shrunk.lost))?;
+        // A check that does not repeat has misled the shrinking. Then the image is shown as it was drawn.
+        if smallest.is_none() {
+            shrunk.lost.clone_from(loss.lost);
+            shrunk.needed = None;
+        }
         let last = Loss { lost: &shrunk.lost, ..loss };
         let image = last.disk.image(last.lost);
-        let Some(Failure { kind, symptom, output }) = same(&image)? else {
-            return Err(Stop::DoesNotRepeat("two runs of the check on one image differ".into()));
-        };
+        let is_confirmed = smallest.is_some() || self.plan.check.judge(boot, &image, lines)?.is_some();
+        let Failure { kind, symptom, output } = smallest.unwrap_or_else(|| failure.clone());
         let ordered = |Loss { disk, lost }| Disk::at(disk.recording(), Names::Ordered, disk.moment()).image(lost);
         let is_ordered = earlier.is_none_or(|first| ordered(first) == first.disk.image(first.lost))
-            && same(&ordered(last))?.is_some();
+            && (ordered(last) == image || same(&ordered(last))?.is_some());
         let mut power_losses = Vec::from_iter(earlier.map(Explanation::brief));
         power_losses.push(Explanation::of(last, shrunk.needed.as_ref(), earlier.is_none()));
         Ok(Finding {
@@ -328,6 +373,7 @@ impl<'a> Search<'a> {
             images: 1,
             seed: run.seed,
             check_output: output,
+            is_confirmed,
             needs_names: if is_ordered { Names::Ordered } else { Names::Strict },
             power_losses,
             image,

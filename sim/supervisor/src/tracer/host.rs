@@ -8,6 +8,7 @@ use sim_hardware::draw::{Dice, MILLION, below, chance};
 
 use super::calls::BEGINNING;
 use super::mirror::Mirror;
+use super::storage::StorageWatch;
 use super::{Result, Tracer, unsupported};
 use crate::recording::{Fault, Names};
 use crate::run::DiskCall;
@@ -20,6 +21,7 @@ pub struct Host {
     pub(super) clock: Clock,
     pub(super) mirror: Option<Mirror>,
     pub(super) conditions: Conditions,
+    pub(super) storage: StorageWatch,
 }
 
 /// The sum of the faults that are under way. The default is a healthy host.
@@ -115,7 +117,7 @@ impl Host {
         let epoch = BEGINNING + age;
         let clock =
             Clock { anchor: Default::default(), drift_ppm: 0, synced_epoch: epoch, true_epoch: epoch, jump_millis: 0 };
-        Self { address, clock, mirror, conditions: Conditions::default() }
+        Self { address, clock, mirror, conditions: Conditions::default(), storage: StorageWatch::default() }
     }
 }
 
@@ -141,6 +143,7 @@ impl Tracer {
     /// Replaces the files of a host with what a power loss leaves of them. Returns what it has taken, in words.
     pub fn lose_unsynced(&mut self, id: HostId, names: Names, dice: &mut Dice) -> Result<Vec<String>> {
         assert!(self.threads.values().all(|thread| thread.host != id), "nothing runs on a host without power");
+        self.hosts[id].storage.lose_power();
         self.check_mirror(id)?;
         Ok(self.hosts[id].mirror.as_mut().expect("a node has a disk").lose_power(names, dice)?)
     }

@@ -164,6 +164,9 @@ impl Tracer {
             self.reap_thread(tracee)?;
         }
         let exit = self.reap_thread(Tracee(process))?;
+        if exit == Exit::Code(0) {
+            self.fallbacks.process_went_on(process);
+        }
         if process == job.0 {
             self.notices.push_back(Notice::Exited { job, exit });
         }

@@ -19,6 +19,7 @@
 //! | `housekeeping` | hides the calls in which two builds of a client differ |
 //! | `network` | carries the connections of TCP |
 //! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
+//! | `fallbacks`, `storage` | watch for the verdict what follows a refused call, and where a node keeps its data |
 //! | `single` | the owner for `sim exec` and `sim crash` |
 //! | `instructions`, `generated`, `frames` | show the fixed processor to code from files, to generated code, and to handlers |
 //! | `spinning`, `stepping` | park a thread that waits in a loop, and move a thread between its calls |
@@ -28,6 +29,7 @@ mod call;
 mod calls;
 mod descriptors;
 mod disk;
+mod fallbacks;
 mod frames;
 mod generated;
 mod host;
@@ -45,6 +47,7 @@ mod signals;
 mod single;
 mod spinning;
 mod stepping;
+mod storage;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,6 +62,7 @@ use self::call::Call;
 pub use self::calls::treatments;
 use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
 use self::descriptors::DescriptorCache;
+use self::fallbacks::Fallbacks;
 use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
 pub use self::launch::Launch;
@@ -69,6 +73,7 @@ use self::output::Output;
 use self::schedule::{Schedule, Until, Wait};
 pub use self::single::{DOWNTIME, trace};
 use self::spinning::{Hints, Spinner};
+pub use self::storage::{OutsideFile, Storage};
 use self::watchdog::Watchdog;
 use crate::error::{Context, Error};
 use crate::film::Film;
@@ -102,6 +107,7 @@ pub struct Tracer {
     pub time: Duration,
     pub film: Film,
     pub counts: Counts,
+    pub fallbacks: Fallbacks,
     /// Those that were executed.
     pub programs: BTreeSet<PathBuf>,
     limit: Duration,
@@ -269,6 +275,7 @@ impl Tracer {
             time: settings.time,
             film: Film::new(settings.is_filmed),
             counts: Counts::default(),
+            fallbacks: Fallbacks::default(),
             programs: BTreeSet::new(),
             limit: settings.limit,
             sync_time: settings.sync_time,
@@ -386,6 +393,8 @@ impl Tracer {
             }
         };
         self.film.add(self.time, format_args!("{call} = {}", call::Shown(result)));
+        self.watch_fallbacks(&call, result);
+        self.watch_storage(&call, result);
         if self.thread(tracee).wait.is_none() { self.run_to_call(tracee) } else { Ok(()) }
     }
 

@@ -46,10 +46,11 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
         ending = halt.into_ending()?;
     }
     let last_output = tracer.jobs.values().map(|job| job.output.last()).collect();
+    let refusals = tracer.fallbacks.refusals();
     let Film { calls, digest, text: film, .. } = tracer.film;
     let next_boot = Boot { number: run.boot.number + 1, time: tracer.time + DOWNTIME };
     let recording = tracer.hosts[0].mirror.take().map(|mirror| mirror.into_recording(next_boot));
-    Ok(Outcome { ending, digest, calls, time: tracer.time, last_output, film, recording })
+    Ok(Outcome { ending, digest, calls, time: tracer.time, last_output, refusals, film, recording })
 }
 
 impl Tracer {

@@ -72,5 +72,5 @@ fn the_check_runs_later_and_has_other_processes() {
     let check = "read -r time pid && [ $(date +%s) -gt $time ] && ! kill -0 $pid";
     let program = "sh -c 'sleep 60; echo $(date +%s) $$; echo >db/file'";
     let line = format!("sim crash --data db --after-lines 1 --faults sync --check '{check}' -- {program}");
-    Place::new().expect(0, &line, "no run met the fault sync");
+    Place::new().expect(5, &line, "no run met the fault sync");
 }

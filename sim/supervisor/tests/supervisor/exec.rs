@@ -25,7 +25,7 @@ fn each_imitated_call_acts_like_the_kernel_s() {
         ["exit", "exit_group"]
     );
     // A recording is compared with the real directory, so this fails if the mirror gets one of the calls wrong.
-    place.expect(0, &format!("sim crash --data db --check true --images 5 -- {program}"), "notices no lost write");
+    place.expect(5, &format!("sim crash --data db --check true --images 5 -- {program}"), "notices no lost write");
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod exec;
 mod mistakes;
 mod processor;
 mod sweep;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
