@@ -122,6 +122,8 @@ pub struct Tracer {
     notices: VecDeque<Notice>,
     schedule: Schedule,
     timers: Timers,
+    /// The CPU time that spinning threads have used up to reach their timers.
+    spin_time: Duration,
     sockets: Sockets,
     network: Network,
     aio: Aio,
@@ -288,6 +290,7 @@ impl Tracer {
             notices: VecDeque::new(),
             schedule: Schedule::new(settings.seed, settings.stall_budget),
             timers: Timers::default(),
+            spin_time: Duration::ZERO,
             sockets: Sockets::default(),
             network: Network::new(settings.latency)?,
             aio: Aio::default(),

@@ -108,7 +108,8 @@ impl Tracer {
         let memory = cycle.places.iter().map(|&(address, len)| ((address, len), tracee.read(address, len))).collect();
         self.time += Duration::from_micros(1);
         self.spinners.insert(tracee, Spinner { memory, deadline: self.time + PATIENCE });
-        self.park_between_calls(tracee, PATIENCE);
+        let until_timer = self.spin_until_timer(self.threads[&tracee].process, PATIENCE);
+        self.park_between_calls(tracee, until_timer.unwrap_or(PATIENCE));
         Ok(super::watchdog::hurry()?)
     }
 

@@ -97,7 +97,7 @@ def closes() -> None:
 
 
 def ports() -> None:
-    for options in ([], [SO_REUSEADDR]):
+    for options in ((), (SO_REUSEADDR,)):
         for first in (0, 1):
             ends = pair(*options)
             address = ends[1].getsockname()

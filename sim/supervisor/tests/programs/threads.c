@@ -84,7 +84,7 @@ static void note(int number) { caught = number; }
 
 static int work_until_signal(void) {
     while (!caught) {
-        getppid();
+        syscall(SYS_getppid);
     }
     int number = caught;
     caught = 0;
@@ -100,6 +100,8 @@ static void clocks(void) {
     SHOW(setitimer(ITIMER_PROF, &soon, NULL));
     SHOW(work_until_signal());
     SHOW(setitimer(ITIMER_VIRTUAL, &soon, NULL));
+    while (!caught) {
+    }
     SHOW(work_until_signal());
     SHOW(timer_create(CLOCK_THREAD_CPUTIME_ID, NULL, &timer));
     SHOW(timer_settime(timer, 0, &(struct itimerspec){.it_value = {0, 100000}}, NULL));
@@ -160,7 +162,7 @@ static void deadlock(void) {
         if (fork() == 0) {
             fcntl(file, F_SETLKW, &(struct flock){.l_type = F_WRLCK, .l_start = i, .l_len = 1});
             syscall(SYS_semop, barrier, &(struct sembuf){0, -1, 0}, 1);
-            semop(barrier, &(struct sembuf){0, 0, 0}, 1);
+            syscall(SYS_semop, barrier, &(struct sembuf){0, 0, 0}, 1);
             struct flock next = {.l_type = F_WRLCK, .l_start = (i + 1) % 3, .l_len = 1};
             _exit(fcntl(file, F_SETLKW, &next) ? errno : 0);
         }

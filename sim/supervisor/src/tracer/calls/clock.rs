@@ -69,9 +69,9 @@ impl Tracer {
         }
     }
 
-    /// All threads and processes seem to have used a microsecond for each call of the run.
+    /// All threads and processes seem to have used a microsecond for each call and each read of the clock in the run.
     pub(super) fn cpu_time(&self) -> Duration {
-        Duration::from_micros(self.film.calls)
+        Duration::from_micros(self.film.calls + self.counts.clock_reads) + self.spin_time
     }
 
     fn time_of(&self, clock: i32) -> Result<Duration> {

@@ -62,6 +62,10 @@ impl Timer {
         Some(hosts[self.host].clock.when(deadline))
     }
 
+    fn cpu_deadline(&self) -> Option<Duration> {
+        self.deadline.filter(|_| !self.is_pending && counts_cpu_time(self.clock))
+    }
+
     /// How often it has expired up to now, and its deadline after that.
     fn expirations(&self, now: Duration) -> (u64, Option<Duration>) {
         let Some(late) = self.deadline.and_then(|deadline| now.checked_sub(deadline)) else {
@@ -149,10 +153,18 @@ impl Tracer {
     /// For a process that is about to run its own code. One that only waits uses no CPU time, and must not be interrupted.
     pub(in crate::tracer) fn fire_cpu_timers(&mut self, running: Pid) -> Result<()> {
         let due = self.timers.select(|process, timer| {
-            let is_running = process == running && counts_cpu_time(timer.clock) && !timer.is_pending;
-            is_running && timer.deadline.is_some_and(|deadline| deadline <= self.cpu_time())
+            process == running && timer.cpu_deadline().is_some_and(|deadline| deadline <= self.cpu_time())
         });
         due.into_iter().try_for_each(|key| self.fire(key))
+    }
+
+    /// For a process that spins: uses up the CPU time until its next timer, and returns that time.
+    pub(in crate::tracer) fn spin_until_timer(&mut self, process: Pid, longest: Duration) -> Option<Duration> {
+        let own = self.timers.0.iter().filter(|((owner, _), _)| *owner == process);
+        let left = own.filter_map(|(_, timer)| timer.cpu_deadline()).min()?.saturating_sub(self.cpu_time());
+        let left = left.min(longest);
+        self.spin_time += left;
+        Some(left)
     }
 
     fn fire(&mut self, key @ (process, name): Key) -> Result<()> {
