@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::path::Path;
 use std::time::Duration;
 
 use sim_clients::Phase;
 use sim_supervisor::cluster::{self as supervised, Plan, Readiness};
+use sim_supervisor::view::{PATH, WORKING_DIRECTORY};
 
 use crate::cli::CLIENT_COMMAND;
 use crate::cluster::{Client, Cluster, Node, Ready, name, shell};
@@ -30,11 +32,12 @@ pub(crate) fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
     let nodes = cluster.nodes.iter().enumerate().map(|(place, it)| node(place, it, paths));
     let mut plan = Plan::new(paths.folder.clone(), nodes.collect());
     let addresses: Vec<String> = plan.nodes.iter().map(|node| node.address.to_string()).collect();
-    let search: Vec<_> = paths.search.iter().map(|directory| directory.to_string_lossy()).collect();
     plan.environment.extend(cluster.environment.clone());
-    plan.environment.extend(variables([("PATH", search.join(":")), ("ADDRESSES", addresses.join(" "))]));
+    plan.environment.extend(variables([("PATH", PATH.into()), ("ADDRESSES", addresses.join(" "))]));
     plan.environment.extend((1..).zip(addresses).map(|(number, address)| (format!("N{number}"), address)));
     plan.shown.clone_from(&paths.shown);
+    plan.search.clone_from(&paths.search);
+    plan.programs = cluster.programs.iter().filter(|name| !name.contains('/')).cloned().collect();
     plan.names = cluster.names;
     plan.start_limit = Duration::from_micros(cluster.patience_us);
     plan.recovery_limit = plan.start_limit;
@@ -81,14 +84,18 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
 
 fn node(place: usize, Node { data, setup, start, ready, .. }: &Node, paths: &Paths) -> supervised::Node {
     let (name, address) = (name(place), Ipv4Addr::new(127, 0, 1, place as u8 + 1));
-    let data = paths.folder.join(data.clone().unwrap_or_else(|| format!("/run/data/{name}")));
+    let data = data.clone().unwrap_or_else(|| format!("/run/data/{name}"));
+    let fixed_data = Path::new(WORKING_DIRECTORY).join(&data);
     let ready = match ready {
         Ready::Port(port) => Readiness::Port(*port),
         Ready::Command(command) => Readiness::Command(shell(command)),
     };
-    let environment =
-        variables([("NODE", name.clone()), ("ADDRESS", address.to_string()), ("DATA", data.display().to_string())]);
-    let mut node = supervised::Node::new(name, address, data, shell(start), ready);
+    let environment = variables([
+        ("NODE", name.clone()),
+        ("ADDRESS", address.to_string()),
+        ("DATA", fixed_data.display().to_string()),
+    ]);
+    let mut node = supervised::Node::new(name, address, paths.folder.join(data), shell(start), ready);
     node.setup = setup.as_deref().map(shell);
     node.environment = environment;
     node

@@ -1,5 +1,6 @@
 //! All that decides one run, as a trace stores it.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::machine::Invalid;
 use sim_core::report::seconds;
 use sim_supervisor::cluster::Fault;
+use sim_supervisor::dependencies::Dependencies;
 
 use crate::cluster::{Client, Cluster, DURATIONS_US, MAX_CLIENTS, MAX_NODES};
 use crate::faults::{self, About};
@@ -28,6 +30,8 @@ pub(crate) struct Scenario {
     #[serde(default = "fine_timer_slack_us")]
     pub timer_slack_us: u64,
     pub faults: Vec<Fault>,
+    #[serde(default, skip_serializing_if = "Dependencies::is_empty")]
+    pub dependencies: Dependencies,
 }
 
 /// That of Linux with high-resolution timers.
@@ -54,7 +58,7 @@ impl Scenario {
             Invalid::unless_within(field, us, *DURATIONS_US.start(), *DURATIONS_US.end())?;
         }
         cluster.judge().map_err(|why| Invalid { field: "cluster.client".into(), reason: why.to_string() })?;
-        let paths = Paths { folder: cluster.folder.clone(), own: worker::OWN.into(), ..Paths::default() };
+        let paths = Paths { folder: Path::new("/").join(&cluster.folder), own: worker::OWN.into(), ..Paths::default() };
         plan::of(self, &paths).validate().map_err(|why| Invalid { field: "scenario".into(), reason: why.to_string() })
     }
 

@@ -4,14 +4,13 @@
 //! another release.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, Read as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use commands::Progress;
-use xxhash_rust::xxh3::Xxh3;
+use sim_supervisor::dependencies::hash;
+use sim_supervisor::view::{SYSTEM_PATH, conda, is_executable};
 
 use crate::cluster::{Client, Cluster};
 use crate::error::Error;
@@ -20,11 +19,11 @@ use crate::{plan, worker};
 
 /// By the name of the program.
 pub(crate) type Hashes = BTreeMap<String, String>;
-
-const SYSTEM_PATH: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
+type Files = BTreeMap<String, PathBuf>;
 
 pub(crate) struct Site {
     pub paths: Paths,
+    files: Files,
     pub hashes: Hashes,
     pub disks: worker::Disks,
 }
@@ -32,7 +31,7 @@ pub(crate) struct Site {
 #[derive(Default)]
 pub(crate) struct Paths {
     pub folder: PathBuf,
-    /// The `PATH` of a run. It has only what the programs need, because the rest of the user's would change the digest.
+    /// The directories of the user's `PATH` that have the programs.
     pub search: Vec<PathBuf>,
     /// What a run must see, even below `/tmp`.
     pub shown: Vec<PathBuf>,
@@ -49,8 +48,9 @@ impl Site {
             return Ok(Arc::clone(site));
         }
         let _progress = Progress::new(1, "clusters set up", None);
-        let (paths, hashes) = find(cluster)?;
-        let site = Arc::new(Self { disks: worker::prepare(&plan::of_nodes(cluster, &paths))?, paths, hashes });
+        let (paths, files) = find(cluster)?;
+        let hashes = hash_all(&files, &paths)?;
+        let site = Arc::new(Self { disks: worker::prepare(&plan::of_nodes(cluster, &paths))?, paths, files, hashes });
         known.push((cluster.clone(), Arc::clone(&site)));
         Ok(site)
     }
@@ -58,6 +58,8 @@ impl Site {
     /// The names of the programs that have other hashes here.
     pub fn changed(&self, hashes: &Hashes) -> Vec<String> {
         let changed = self.hashes.iter().filter(|(name, hash)| hashes.get(*name) != Some(hash));
+        // Older traces have the hash of the file as conda has installed it.
+        let changed = changed.filter(|(name, _)| hash(&self.files[*name]).ok().as_ref() != hashes.get(*name));
         changed.map(|(name, _)| printable(name)).collect()
     }
 }
@@ -68,13 +70,13 @@ fn have_same_site(one: &Cluster, other: &Cluster) -> bool {
     is_built_in(one) == is_built_in(other) && *one == Cluster { client: one.client.clone(), ..other.clone() }
 }
 
-fn find(cluster: &Cluster) -> Result<(Paths, Hashes), Error> {
+fn find(cluster: &Cluster) -> Result<(Paths, Files), Error> {
     // A trace may come from another machine.
     let folder = real(if cluster.folder.is_dir() { &cluster.folder } else { Path::new(".") })?;
     let mut search: Vec<PathBuf> = std::env::var_os("PATH").iter().flat_map(std::env::split_paths).collect();
     search.extend(cluster.path.iter().map(|directory| folder.join(directory)).chain(SYSTEM_PATH.map(PathBuf::from)));
     let mut search: Vec<PathBuf> = search.iter().filter_map(|directory| directory.canonicalize().ok()).collect();
-    let (mut hashes, mut used, mut shown) = (Hashes::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut files, mut used, mut shown) = (Files::new(), BTreeSet::new(), BTreeSet::new());
     for name in &cluster.programs {
         let file = if name.contains('/') {
             folder.join(name)
@@ -86,16 +88,29 @@ fn find(cluster: &Cluster) -> Result<(Paths, Hashes), Error> {
             shown.insert(directory.clone());
             directory.join(name)
         };
-        shown.insert(installation(&real(&file)?).to_owned());
-        hashes.insert(name.clone(), hash(&file).map_err(unreadable(&file))?);
+        let file = real(&file)?;
+        if !file.is_file() {
+            return Err(unreadable(&file)(io::Error::other("it is no regular file")));
+        }
+        shown.insert(installation(&file).to_owned());
+        files.insert(name.clone(), file);
     }
     search.retain(|directory| used.remove(directory));
-    search.extend(SYSTEM_PATH.map(PathBuf::from));
     let own = real(Path::new(worker::OWN))?;
     if let Client::BuiltIn(_) = cluster.client {
         shown.insert(own.clone());
     }
-    Ok((Paths { folder, search, shown: shown.into_iter().collect(), own }, hashes))
+    Ok((Paths { folder, search, shown: shown.into_iter().collect(), own }, files))
+}
+
+/// Hashes the programs as a run sees them, which is without the path of their installation.
+fn hash_all(files: &Files, paths: &Paths) -> Result<Hashes, Error> {
+    let prefixes = conda::prefixes(&paths.search)?;
+    let hashes = files.iter().map(|(name, file)| {
+        let copy = prefixes.iter().find_map(|prefix| prefix.copy_of(file));
+        Ok((name.clone(), hash(copy.as_ref().unwrap_or(file)).map_err(unreadable(file))?))
+    });
+    hashes.collect()
 }
 
 /// A program in `PREFIX/bin` may need the libraries and data in `PREFIX`.
@@ -104,25 +119,10 @@ fn installation(program: &Path) -> &Path {
     prefix.filter(|prefix| prefix.join("lib").is_dir()).unwrap_or(program)
 }
 
-fn is_executable(path: &Path) -> bool {
-    path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-}
-
 pub(crate) fn real(path: &Path) -> Result<PathBuf, Error> {
     path.canonicalize().map_err(unreadable(path))
 }
 
 fn unreadable(path: &Path) -> impl FnOnce(io::Error) -> Error {
     move |cause| Error::Unreadable { path: path.to_owned(), cause }
-}
-
-fn hash(path: &Path) -> io::Result<String> {
-    if !path.is_file() {
-        return Err(io::Error::other("it is no regular file"));
-    }
-    let (mut file, mut hasher, mut buffer) = (File::open(path)?, Xxh3::new(), vec![0; 1 << 16]);
-    while let length @ 1.. = file.read(&mut buffer)? {
-        hasher.update(&buffer[..length]);
-    }
-    Ok(format!("{:016x}", hasher.digest()))
 }

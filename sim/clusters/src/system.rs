@@ -9,11 +9,12 @@ use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Note, Played, Purpose, System};
+use sim_supervisor::dependencies::Dependencies;
 
 use crate::cluster::Cluster;
 use crate::run::{Remarks, Run};
 use crate::scenario::Scenario;
-use crate::site::Hashes;
+use crate::site::{Hashes, Site};
 use crate::timeline::What;
 use crate::{draw, shrink};
 
@@ -60,6 +61,16 @@ impl System for Programs {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Scenario { seed, ..scenario }
+    }
+
+    fn recorded(scenario: Scenario, digest: &str) -> Scenario {
+        let Some(dependencies) = Dependencies::of_run(digest) else { return scenario };
+        let hashes = Site::of(&scenario.cluster).map_or(scenario.hashes, |site| site.hashes.clone());
+        Scenario { hashes, dependencies, ..scenario }
+    }
+
+    fn differences(scenario: &Scenario, digest: &str) -> Vec<String> {
+        scenario.dependencies.differences(digest)
     }
 
     fn describe(scenario: &Scenario) -> Description {

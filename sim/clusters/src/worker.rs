@@ -22,7 +22,9 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Disks, Error> {
 /// Also returns the CPU time of all processes of the run, in microseconds.
 pub(crate) fn play(plan: &Plan, disks: &Disks) -> Result<(Outcome, u64), Error> {
     let (outcome, cpu_us) = ask(plan, &disks.0)?;
-    Ok((postcard::from_bytes(&outcome).expect("the worker is this program"), cpu_us))
+    let mut outcome: Outcome = postcard::from_bytes(&outcome).expect("the worker is this program");
+    std::mem::take(&mut outcome.opened).remember(outcome.digest);
+    Ok((outcome, cpu_us))
 }
 
 fn ask(plan: &Plan, disks: &[u8]) -> Result<(Vec<u8>, u64), Error> {

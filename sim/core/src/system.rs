@@ -62,6 +62,18 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
         scenario
     }
 
+    /// For a system of real programs: adds to a scenario what its run with this digest has taken from the machine.
+    #[doc(hidden)]
+    fn recorded(scenario: Self::Scenario, _digest: &str) -> Self::Scenario {
+        scenario
+    }
+
+    /// Sentences on why the run with this digest is not the [recorded](System::recorded) one.
+    #[doc(hidden)]
+    fn differences(_scenario: &Self::Scenario, _digest: &str) -> Vec<String> {
+        Vec::new()
+    }
+
     fn describe(scenario: &Self::Scenario) -> Description;
 
     /// Plays a valid scenario on simulated hardware, and checks its history. Equal scenarios must give equal reports,

@@ -146,6 +146,7 @@ fn without_position(error: &serde_json::Error) -> serde_json::Error {
 impl<S: System> Trace<S> {
     /// A trace of a run of this version.
     pub fn new(scenario: S::Scenario, digest: String, outcome: Verdict) -> Self {
+        let scenario = S::recorded(scenario, &digest);
         Self {
             format: S::FORMAT,
             revision: program::this().revision.to_string(),

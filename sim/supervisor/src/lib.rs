@@ -10,6 +10,7 @@
 //! | `contents`, `tree`, `recording` | a file and a directory as data, and the changes that a run has made to them |
 //! | `processor` | the one processor that programs see, and what the supervisor knows about machine code |
 //! | `run`, `film`, `refusal` | what a run gets and gives, the list of its calls, and those that were refused |
+//! | `view`, `dependencies` | the files that a run sees, and what a trace records of its machine |
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
 //! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
@@ -30,6 +31,8 @@ mod cli;
 pub mod cluster;
 mod contents;
 mod crash;
+#[doc(hidden)]
+pub mod dependencies;
 mod error;
 mod film;
 mod kernel;
@@ -40,6 +43,8 @@ mod run;
 mod sandbox;
 mod tracer;
 mod tree;
+#[doc(hidden)]
+pub mod view;
 #[doc(hidden)]
 pub mod worker;
 

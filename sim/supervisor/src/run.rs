@@ -1,5 +1,6 @@
 //! What one run of a program gets, and what it gives. Runs of clusters share the types at the end.
 
+use std::cell::RefCell;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -7,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::dependencies::Opened;
 use crate::recording::{Boot, Fault, Recording};
 use crate::refusal::Refusals;
 use crate::tree::Tree;
@@ -33,6 +35,10 @@ pub struct Surroundings {
     pub working_directory: PathBuf,
     /// What stays visible in the directories that a run gets new.
     pub shown: Vec<PathBuf>,
+    /// The directories of the user's `PATH`.
+    pub search: Vec<PathBuf>,
+    /// What the runs in these surroundings have opened so far.
+    pub opened: RefCell<Opened>,
     /// The CPU time after which a thread without a system call ends the run.
     pub spin_limit: Duration,
 }
@@ -59,6 +65,7 @@ pub struct Injection {
 pub struct Outcome {
     pub ending: Ending,
     pub digest: u64,
+    pub opened: Opened,
     pub calls: u64,
     pub time: Duration,
     /// The end of standard output and standard error.

@@ -14,6 +14,7 @@ use scenarios::file::IsolationLevel;
 use sim_core::hardware::draw::{Dice, Draw as _, MILLION, below, chance};
 use sim_core::hardware::streams::stream;
 use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
+use sim_supervisor::dependencies::Dependencies;
 
 use crate::cluster::{Client, Cluster, Failover, shell};
 use crate::faults::Kind;
@@ -35,6 +36,7 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
         seed,
         cluster: with_isolation(cluster, draft("isolation").choose(IsolationLevel::ALL)),
         hashes: hashes.clone(),
+        dependencies: Dependencies::default(),
         duration_us: cluster.duration_us,
         latency_us: hardware.choose(&[100, 500, 3_000]),
         sync_us: hardware.choose(&[200, 1_000, 5_000]),

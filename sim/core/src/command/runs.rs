@@ -23,6 +23,8 @@ const HANGS: u32 = 20;
 /// A smaller scenario hangs if it takes so many times as long as the original.
 const SLOWDOWN: u32 = 10;
 
+const SHOWN_DIFFERENCES: usize = 12;
+
 /// Plays a seed, prints its report, and saves it as `trace`.
 pub fn play_seed<S: System>(
     seed: u64,
@@ -88,17 +90,28 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail)
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);
     let same_digest = incomparable.is_none() && report.digest == trace.digest;
+    let differences = differences(trace, &report.digest);
     if json {
         let result = serde_json::json!({
             "report": report,
             "trace": { "revision": trace.revision, "outcome": trace.outcome, "digest": trace.digest },
             "same_verdict": same_verdict,
             "same_digest": same_digest,
+            "differences": differences,
             "comparable_digest": incomparable.is_none(),
         });
         print_json(&result)?;
     } else {
         print(&detail.result(&report))?;
+        if !differences.is_empty() {
+            print(&divergence(&differences))?;
+            if !same_verdict && !trace.outcome.is_pass() {
+                let command = program::command();
+                print(&format!(
+                    "The failure may still be there: `{command} verify` searches the neighbours of this trace.\n"
+                ))?;
+            }
+        }
         print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
         print(&format!(
             "verdict: {}; digest: {} (the trace is of revision {})\n",
@@ -112,6 +125,17 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail)
         ))?;
     }
     Ok(report.outcome.exit_code())
+}
+
+/// Why a run of a trace has another digest, as far as its system can tell.
+pub(super) fn differences<S: System>(trace: &Trace<S>, digest: &str) -> Vec<String> {
+    if digest == trace.digest { Vec::new() } else { S::differences(&trace.scenario, digest) }
+}
+
+pub(super) fn divergence(differences: &[String]) -> String {
+    let (shown, rest) = differences.split_at(differences.len().min(SHOWN_DIFFERENCES));
+    let more = if rest.is_empty() { String::new() } else { format!("  and {} more, which --json lists\n", rest.len()) };
+    format!("This run has gone another way than the recorded one:\n  {}\n{more}", shown.join("\n  "))
 }
 
 /// Refuses to overwrite the input.

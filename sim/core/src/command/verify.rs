@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::arguments::Jobs;
 use super::memory::WorkerLimits;
-use super::{print, print_json, refuse_same};
+use super::{print, print_json, refuse_same, runs};
 use crate::host::{WallClock, stacks};
 use crate::neighbours::{FailureCount, NeighbourCounts, Neighbours};
 use crate::odds::is_failure;
@@ -95,6 +95,8 @@ struct Verification {
     outcomes: BTreeMap<String, u64>,
     /// Whether a pass may be chance.
     too_few_runs: bool,
+    /// Why the trace's own run has gone another way.
+    differences: Vec<String>,
 }
 
 #[derive(Default)]
@@ -169,7 +171,8 @@ impl Verify {
         };
         let too_few_runs =
             matches!(verdict, Conclusion::Pass) && expected_failures(&before, &now) < CONVINCING_FAILURES;
-        Verification { verdict, now, before, outcomes: tally.outcomes, too_few_runs }.print(self.json)
+        let differences = runs::differences(trace, &own.digest);
+        Verification { verdict, now, before, outcomes: tally.outcomes, too_few_runs, differences }.print(self.json)
     }
 
     /// One bug can show in several ways, so other kinds of failures count too.
@@ -250,7 +253,7 @@ impl Verification {
             [format!("{when} ({})", runs.revision), runs.trace.clone(), count(reseeded), count(reduced)]
         });
         let width = before.iter().map(String::len).max().unwrap_or_default();
-        let mut text = String::new();
+        let mut text = if self.differences.is_empty() { String::new() } else { runs::divergence(&self.differences) };
         for ((label, before), now) in ["", "the trace", "other seeds", "a part left out"].iter().zip(before).zip(now) {
             let _ = writeln!(text, "  {label:<17}{before:<width$}   {now}");
         }

@@ -1,5 +1,6 @@
 //! A command with its options as plain data, which workers and traces get, and the inputs that these options name.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
@@ -12,10 +13,12 @@ use commands::files;
 use serde::{Deserialize, Serialize};
 
 use super::{LIMIT, crash, resolve};
+use crate::dependencies::Opened;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
 use crate::run::{Data, Run, Surroundings};
 use crate::tree::Tree;
+use crate::view;
 
 const STANDARD_INPUT: &str = "/proc/self/fd/0";
 
@@ -42,7 +45,7 @@ pub struct Program {
     /// Set a variable, or pass one on, whose value stays out of traces. The program gets only PATH, HOME, LANG and TZ besides
     #[arg(long = "env", value_name = "NAME[=VALUE]")]
     environment: Vec<String>,
-    /// Keep a file or directory visible that is below /tmp, /var/tmp or /run, which each run gets new
+    /// Keep a file or directory visible that is below /tmp, /var/tmp or /run, which each run gets new, or one that it replaces in /etc
     #[arg(long, value_name = "PATH")]
     read: Vec<PathBuf>,
     /// Give up if a thread takes so much CPU time without a system call
@@ -64,6 +67,12 @@ fn within_bounds(time: Duration) -> Result<Duration, String> {
     Ok(time)
 }
 
+/// The directories of the user's `PATH`.
+fn search() -> Vec<PathBuf> {
+    let folders = std::env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
+    std::env::split_paths(&folders).filter_map(|folder| Path::new(".").join(folder).canonicalize().ok()).collect()
+}
+
 impl Program {
     /// Finds the program as a shell does.
     pub fn file(&self) -> Option<PathBuf> {
@@ -71,8 +80,7 @@ impl Program {
         if self.has_path() {
             return Some(name.clone());
         }
-        let folders = std::env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
-        std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.is_file())
+        search().iter().map(|folder| folder.join(name)).find(|path| path.is_file())
     }
 
     fn has_path(&self) -> bool {
@@ -82,8 +90,8 @@ impl Program {
     /// The environment decides the addresses of the stack, so the user's own would make each shell give other runs.
     fn variables(&self) -> Result<Vec<OsString>, Error> {
         let mut all: BTreeMap<&str, OsString> =
-            [("HOME", "/tmp".into()), ("LANG", "C.UTF-8".into()), ("TZ", "UTC".into())].into();
-        all.extend(std::env::var_os("PATH").map(|path| ("PATH", path)));
+            [("HOME", "/tmp".into()), ("LANG", "C.UTF-8".into()), ("PATH", view::PATH.into()), ("TZ", "UTC".into())]
+                .into();
         for text in &self.environment {
             let given = text.split_once('=').map(|(name, value)| (name, value.into()));
             let missing = || Error::Usage(format!("--env {text}: this variable is not set; write {text}=VALUE"));
@@ -124,6 +132,20 @@ pub struct Inputs {
     data: Option<(PathBuf, Tree)>,
 }
 
+impl Inputs {
+    /// The files that the runs with these inputs have depended on.
+    pub fn opened(self) -> Opened {
+        let mut opened = self.surroundings.opened.into_inner();
+        if let Some((data, contents)) = &self.data {
+            let name = data.strip_prefix(&self.surroundings.working_directory).unwrap_or(data);
+            for file in contents.0.keys() {
+                opened.insert(&Path::new(".").join(name).join(file), &data.join(file));
+            }
+        }
+        opened
+    }
+}
+
 impl Job {
     pub fn new(program: &Program, data: Option<PathBuf>, crash: Option<crash::Options>) -> Result<Self, Error> {
         let input = program.input()?.into_iter().map(char::from).collect();
@@ -162,7 +184,14 @@ impl Job {
         let environment = program.variables()?;
         Ok(Inputs {
             command: program.command.iter().map(|Word(word)| word.into()).collect(),
-            surroundings: Surroundings { environment, working_directory, shown, spin_limit: program.spin_limit },
+            surroundings: Surroundings {
+                environment,
+                working_directory,
+                shown,
+                search: search(),
+                opened: RefCell::default(),
+                spin_limit: program.spin_limit,
+            },
             input: self.input.chars().map(u8::try_from).collect::<Result<_, _>>().doing("read `input` as bytes")?,
             data: data.transpose()?,
         })

@@ -134,7 +134,7 @@ impl Seeds {
                 return Err(reason).doing(format_args!("use --{flag}"));
             }
             for scenario in scenarios {
-                show(&scenario.play_here()?)?;
+                show(&scenario.play_here()?.0)?;
             }
         } else {
             let has_traces = self.given.iter().any(|flag| WITH_TRACES.contains(&flag.as_str()));

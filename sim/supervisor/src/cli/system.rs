@@ -16,6 +16,7 @@ use sim_hardware::faults::{FaultName, names};
 
 use super::job::Job;
 use super::{Verdict, crash, exec, exit_code, print};
+use crate::dependencies::{Dependencies, Opened};
 use crate::error::{Context, Error};
 use crate::run::Run;
 use crate::worker;
@@ -40,6 +41,8 @@ pub struct Scenario {
     pub seed: u64,
     pub twice: bool,
     pub job: Arc<Job>,
+    #[serde(default, skip_serializing_if = "Dependencies::is_empty")]
+    pub dependencies: Dependencies,
 }
 
 /// The result of one seed.
@@ -56,14 +59,15 @@ pub struct Answer {
 }
 
 impl Scenario {
-    pub fn play_here(&self) -> Result<Answer, Error> {
-        let Self { seed, twice, job } = self;
+    pub fn play_here(&self) -> Result<(Answer, Opened), Error> {
+        let Self { seed, twice, job, .. } = self;
         let inputs = job.inputs()?;
         let run = job.run(*seed, &inputs);
-        match &job.crash {
-            None => Ok(exec::play(job, &Run { is_filmed: *twice, ..run }, *twice)?.0),
-            Some(options) => Ok(options.search(job, run, *twice, &Progress::silent())?.answer(options)),
-        }
+        let answer = match &job.crash {
+            None => exec::play(job, &Run { is_filmed: *twice, ..run }, *twice)?.0,
+            Some(options) => options.search(job, run, *twice, &Progress::silent())?.answer(options),
+        };
+        Ok((answer, inputs.opened()))
     }
 
     /// Also returns the CPU time in microseconds.
@@ -71,7 +75,10 @@ impl Scenario {
         check_workers(&self.job)?;
         let request = serde_json::to_vec(self).doing("write a request")?;
         let answer = worker::exchange(WORKER_COMMAND, &[&request]).doing("run a worker")?;
-        serde_json::from_slice(&answer).doing("read the answer of a worker")?
+        let result: Result<_, Error> = serde_json::from_slice(&answer).doing("read the answer of a worker")?;
+        let ((answer, opened), cpu_us): ((Answer, Opened), u64) = result?;
+        opened.remember(answer.digest);
+        Ok((answer, cpu_us))
     }
 }
 
@@ -123,7 +130,7 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
     type Remarks = ();
 
     fn draw(seed: u64, job: &Arc<Job>) -> Scenario {
-        Scenario { seed, twice: false, job: Arc::clone(job) }
+        Scenario { seed, twice: false, job: Arc::clone(job), dependencies: Dependencies::default() }
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Error> {
@@ -136,6 +143,14 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Scenario { seed, ..scenario }
+    }
+
+    fn recorded(scenario: Scenario, digest: &str) -> Scenario {
+        Scenario { dependencies: Dependencies::of_run(digest).unwrap_or(scenario.dependencies), ..scenario }
+    }
+
+    fn differences(scenario: &Scenario, digest: &str) -> Vec<String> {
+        scenario.dependencies.differences(digest)
     }
 
     fn describe(Scenario { job, .. }: &Scenario) -> Description {

@@ -12,9 +12,10 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use super::{Client, Line, Plan, Printed};
 use crate::error::Error;
-use crate::sandbox::{self, Files};
+use crate::sandbox;
 use crate::tracer::{self, Host, HostId, JobId, Keep, Launch, Mirror, Notice, Settings, Stop, Tracer};
 use crate::tree::Tree;
+use crate::view::{Files, View};
 
 const HINT: &str = "each host has its own /tmp, /var/tmp and /run, so a program there must be among the visible paths";
 
@@ -71,7 +72,7 @@ impl Plan {
 
     pub(super) fn files<'a>(&'a self, disks: &'a [Tree]) -> Files<'a> {
         let disks = self.nodes.iter().map(|node| node.data.as_path()).zip(disks).collect();
-        Files { working_directory: &self.working_directory, shown: &self.shown, disks }
+        Files { working_directory: &self.working_directory, shown: &self.shown, search: &self.search, disks }
     }
 
     pub(super) fn settings(&self) -> Settings {
@@ -117,9 +118,11 @@ impl<'a> Hosts<'a> {
     pub fn new(
         plan: &'a Plan,
         files: &'a Files<'a>,
+        mut view: View,
         settings: &Settings,
         age: Option<Duration>,
     ) -> Result<Self, Error> {
+        view.install(&plan.programs)?;
         let mut addresses: Vec<_> = plan.nodes.iter().map(|node| node.address).collect();
         for client in plan.all_clients().filter(|_| age.is_some()) {
             if !addresses.contains(&client.address) {
@@ -132,7 +135,7 @@ impl<'a> Hosts<'a> {
             hosts.push(Host::new(*address, age.unwrap_or_default(), mirror));
             namespaces.push(vec![sandbox::boot_host(files)?]);
         }
-        let tracer = Tracer::new(settings, hosts)?;
+        let tracer = Tracer::new(settings, view, hosts)?;
         Ok(Self { tracer, jobs: BTreeMap::new(), plan, files, addresses, namespaces, starts: BTreeMap::new() })
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::dependencies::Opened;
 use crate::refusal::Refusals;
 use crate::run::{Counts, Exit, Line, Printed};
 use crate::tracer::Storage;
@@ -26,6 +27,9 @@ pub struct Outcome {
     pub counts: Counts,
     /// The programs and scripts of the machine that were executed, also by the setups.
     pub programs: BTreeSet<PathBuf>,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub opened: Opened,
     /// For `sim diff`, if the plan asks for it.
     pub film: Option<String>,
     #[serde(default)]

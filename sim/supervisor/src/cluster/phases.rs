@@ -50,10 +50,10 @@ pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
         return Err(Error::Usage("the disks were prepared for other nodes; prepare them with this plan".into()));
     }
     let files = plan.files(&prepared.disks);
-    let mut outcome = sandbox::isolate(&files, Boot::default(), || {
+    let mut outcome = sandbox::isolate(&files, Boot::default(), |view| {
         let mut cluster = Cluster {
             plan,
-            hosts: Hosts::new(plan, &files, &plan.settings(), Some(prepared.age))?,
+            hosts: Hosts::new(plan, &files, view, &plan.settings(), Some(prepared.age))?,
             phase: Phase::Start,
             limit: plan.start_limit,
             origin: Duration::ZERO,
@@ -70,6 +70,7 @@ pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
         };
         Ok(cluster.into_outcome(ending))
     })?;
+    outcome.opened.extend(prepared.opened.clone());
     outcome.programs.extend(prepared.programs.iter().cloned());
     // The others were made by the run.
     outcome.programs.retain(|program| program.is_file());
@@ -220,6 +221,7 @@ impl Cluster<'_> {
             logs: self.services.into_iter().map(|service| service.log).collect(),
             events: self.events,
             counts: Counts { calls: tracer.film.calls, ..tracer.counts },
+            opened: tracer.view.inputs(),
             programs: tracer.programs,
             film: tracer.film.text,
         }

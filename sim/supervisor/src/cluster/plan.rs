@@ -1,6 +1,6 @@
 //! All that decides a run of a cluster, besides the files of the machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,10 +19,16 @@ pub type CommandLine = Vec<String>;
 pub struct Plan {
     pub seed: u64,
     pub branch: Option<Branch>,
-    /// Of all commands. Changes go to memory, and all hosts see them.
+    /// Of all commands, which see it at a fixed path. Changes go to memory, and all hosts see them.
     pub working_directory: PathBuf,
     /// What stays visible below `/tmp`, `/var/tmp` and `/run`, which each host gets new.
     pub shown: Vec<PathBuf>,
+    /// The directories whose programs the commands find in `/run/sim/bin`, wherever they are installed.
+    #[serde(default)]
+    pub search: Vec<PathBuf>,
+    /// The names that are in `/run/sim/bin` even if the system has them, so that a copy elsewhere gives the same run.
+    #[serde(default)]
+    pub programs: BTreeSet<String>,
     /// The variables of all commands. Programs are searched in this `PATH`.
     pub environment: BTreeMap<String, String>,
     pub nodes: Vec<Node>,
@@ -63,6 +69,8 @@ impl Plan {
             branch: None,
             working_directory,
             shown: Vec::new(),
+            search: Vec::new(),
+            programs: BTreeSet::new(),
             environment: environment.map(|(name, value)| (name.into(), value.into())).into(),
             nodes,
             first_client: None,

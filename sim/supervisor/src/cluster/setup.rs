@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hosts::{Hosts, Role, tail};
 use super::{CommandLine, Exit, Plan};
+use crate::dependencies::Opened;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
 use crate::sandbox;
@@ -22,6 +23,7 @@ pub struct Prepared {
     /// The wall clocks of a run begin so much later, so that no file is from the future.
     pub(super) age: Duration,
     pub(super) programs: BTreeSet<PathBuf>,
+    pub(super) opened: Opened,
 }
 
 impl Prepared {
@@ -38,7 +40,7 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
     plan.validate()?;
     let empty = vec![Tree::default(); plan.nodes.len()];
     let files = plan.files(&empty);
-    sandbox::isolate(&files, Boot::default(), || {
+    sandbox::isolate(&files, Boot::default(), |view| {
         let limit = plan.start_limit * plan.nodes.len() as u32;
         let settings = Settings {
             seed: 0,
@@ -48,7 +50,7 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
             sync_time: Duration::ZERO,
             ..plan.settings()
         };
-        let mut hosts = Hosts::new(plan, &files, &settings, None)?;
+        let mut hosts = Hosts::new(plan, &files, view, &settings, None)?;
         for (position, node) in plan.nodes.iter().enumerate() {
             let Some(command) = &node.setup else { continue };
             let failure = match run(&mut hosts, Role::Setup(position), command, plan.start_limit) {
@@ -63,6 +65,7 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
             setups: plan.nodes.iter().map(|node| node.setup.clone()).collect(),
             disks: disks.collect::<Result<_, _>>()?,
             age: Duration::from_secs(hosts.tracer.time.as_secs()) + DOWNTIME,
+            opened: hosts.tracer.view.inputs(),
             programs: hosts.tracer.programs,
         })
     })

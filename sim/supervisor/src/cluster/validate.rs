@@ -69,7 +69,7 @@ impl Plan {
         let times =
             [self.duration, self.start_limit, self.recovery_limit, self.latency, self.sync_time, self.timer_slack];
         times.into_iter().chain(self.branch.map(|branch| branch.at)).try_for_each(check_time)?;
-        self.shown.iter().chain([&self.working_directory]).try_for_each(|path| check_path(path))?;
+        self.shown.iter().chain(&self.search).chain([&self.working_directory]).try_for_each(|path| check_path(path))?;
         check_environment(&self.environment)
     }
 

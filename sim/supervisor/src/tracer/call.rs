@@ -193,13 +193,16 @@ impl fmt::Display for Call {
 }
 
 /// The result of a call, with the name of an error.
-pub struct Shown(pub i64);
+pub struct Shown(pub Sysno, pub i64);
 
 impl fmt::Display for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
+        match self.1 {
             -516..=-512 => f.write_str("interrupted"),
             error @ -511..0 => write!(f, "{:?}", Errno::from_raw(-error as i32)),
+            // Another kernel, or a further file beside a script, changes these. That counts only if the program then acts otherwise.
+            _ if matches!(self.0, Sysno::mmap | Sysno::shmat) => f.write_str("an address"),
+            len if len > 0 && self.0 == Sysno::getdents64 => f.write_str("some names"),
             result => write!(f, "{result}"),
         }
     }

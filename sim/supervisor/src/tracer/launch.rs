@@ -14,13 +14,12 @@ use nix::sched::{CloneFlags, setns};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::personality::{self, Persona};
 use nix::sys::ptrace::{self, Options};
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, execvpe, setpgid};
 use syscalls::Sysno;
 
 use super::calls::{UNSEEN, UNSEEN_WITHOUT_TIMEOUT};
-use super::{Call, HostId, Job, JobId, Keep, Output, Thread, Tracer, unsupported};
+use super::{Call, HostId, Job, JobId, Keep, Limits, Output, Thread, Tracer, unsupported};
 use crate::error::{Context, Error};
 use crate::kernel::{self, Descriptors, Status, Tracee, clock_page, vdso};
 
@@ -104,14 +103,7 @@ fn become_program(launch: &Launch<'_>, [output, errors]: &[PipeWriter; 2]) -> Re
     input.write_all_at(launch.input, 0).doing("write the input")?;
     dup2_stdin(&input).and(dup2_stdout(output)).and(dup2_stderr(errors)).doing("connect the program")?;
     setpgid(Pid::this(), Pid::this()).and(kernel::inherit_nothing()).doing("detach the program")?;
-    // The limit of the stack decides the addresses of mappings. A limit of 1 also keeps a core from the machine's collector.
-    for (resource, limit) in
-        [(Resource::RLIMIT_STACK, 8 << 20), (Resource::RLIMIT_NOFILE, 4096), (Resource::RLIMIT_CORE, 1)]
-    {
-        let (_, most) = getrlimit(resource).doing("read a limit")?;
-        let hard = if resource == Resource::RLIMIT_STACK { most } else { most.min(limit) };
-        setrlimit(resource, most.min(limit), hard).doing("set a limit")?;
-    }
+    Limits::impose().doing("set the limits")?;
     personality::set(Persona::ADDR_NO_RANDOMIZE).needing("fixed addresses", ALLOW_CALL)?;
     ptrace::traceme().and_then(|()| kill(Pid::this(), Signal::SIGSTOP)).needing("ptrace", ALLOW_PTRACE)?;
     kernel::stop_at_calls_except(UNSEEN, UNSEEN_WITHOUT_TIMEOUT).needing("seccomp filters", ALLOW_CALL)?;
@@ -156,7 +148,7 @@ impl Tracer {
 
     /// The kernel gives each new program 16 random bytes, a way to the real clock, and the real processor.
     pub(super) fn prepare_program(&mut self, tracee: Tracee) -> super::Result<()> {
-        self.programs.insert(std::fs::read_link(tracee.proc("exe")).doing("look at a new program")?);
+        self.note_program(tracee, std::fs::read_link(tracee.proc("exe")).doing("look at a new program")?);
         super::instructions::fix_processor(tracee)?;
         self.process(tracee.0).generated_code = Default::default();
         let vector = std::fs::read(tracee.proc("auxv")).doing("look at a new program")?;
@@ -176,8 +168,10 @@ impl Tracer {
                 // For a script, this is not the program. A script that only its own host has is no input of the run.
                 [libc::AT_EXECFN, address] => {
                     let path = tracee.read_path(address).doing("look at a new program")?;
-                    if !path.starts_with("/proc") {
-                        self.programs.extend(tracee.proc("cwd").join(path).canonicalize().ok());
+                    if !path.starts_with("/proc")
+                        && let Ok(script) = tracee.proc("cwd").join(path).canonicalize()
+                    {
+                        self.note_program(tracee, script);
                     }
                 }
                 _ => {}

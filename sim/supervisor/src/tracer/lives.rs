@@ -16,7 +16,7 @@ use super::call::Call;
 use super::calls::Policy;
 use super::descriptors::DescriptorCache;
 use super::schedule::{Until, Wait};
-use super::{HostId, JobId, Notice, Process, Result, Step, Thread, Tracer, unsupported};
+use super::{HostId, JobId, Limits, Notice, Process, Result, Step, Thread, Tracer, unsupported};
 use crate::error::Context;
 use crate::kernel::{Status, Tracee};
 use crate::run::{Exit, Printed};
@@ -51,7 +51,10 @@ impl Tracer {
     pub(super) fn add_thread(&mut self, tracee: Tracee, thread: Thread, slow_vdso: Option<u64>) -> Result<()> {
         if tracee.0 == thread.process {
             let descriptors = DescriptorCache::of(tracee.0).doing("reach the files of a process")?;
-            self.processes.insert(tracee.0, Process { descriptors, slow_vdso, generated_code: Default::default() });
+            self.processes.insert(
+                tracee.0,
+                Process { limits: Limits::default(), descriptors, slow_vdso, generated_code: Default::default() },
+            );
         }
         self.threads.insert(tracee, thread);
         Ok(())
@@ -95,6 +98,7 @@ impl Tracer {
             self.thread(call.tracee).child(if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process });
         self.add_thread(child, thread, self.processes[&call.process].slow_vdso)?;
         if flags & libc::CLONE_THREAD == 0 {
+            self.process(child.0).limits = self.processes[&call.process].limits;
             self.process(child.0).generated_code = self.processes[&call.process].generated_code.clone();
         }
         self.thread(call.tracee).wait = is_vfork.then_some(Wait { until: Until::Detached(child), deadline: None });

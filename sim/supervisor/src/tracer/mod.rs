@@ -59,8 +59,8 @@ use nix::unistd::Pid;
 use sim_hardware::draw::{Dice, Draw as _};
 
 use self::call::Call;
-pub use self::calls::treatments;
 use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
+pub use self::calls::{Limits, treatments};
 use self::descriptors::DescriptorCache;
 use self::fallbacks::Fallbacks;
 use self::generated::GeneratedCode;
@@ -80,6 +80,7 @@ use crate::film::Film;
 use crate::kernel::clock_page::ClockPage;
 use crate::kernel::{Status, Tracee};
 use crate::run::{Counts, DiskCall, Ending, Exit};
+use crate::view::View;
 
 /// By default, Linux wakes a sleeping thread up to so much too late.
 pub const TIMER_SLACK: Duration = Duration::from_micros(50);
@@ -110,6 +111,7 @@ pub struct Tracer {
     pub fallbacks: Fallbacks,
     /// Those that were executed.
     pub programs: BTreeSet<PathBuf>,
+    pub view: View,
     limit: Duration,
     sync_time: Duration,
     timer_slack: Duration,
@@ -172,6 +174,7 @@ struct Job {
 }
 
 struct Process {
+    limits: Limits,
     descriptors: DescriptorCache,
     /// The address of its vDSO, until the program first reads the clock.
     slow_vdso: Option<u64>,
@@ -271,7 +274,7 @@ enum Topic {
 }
 
 impl Tracer {
-    pub fn new(settings: &Settings, hosts: Vec<Host>) -> std::result::Result<Self, Error> {
+    pub fn new(settings: &Settings, view: View, hosts: Vec<Host>) -> std::result::Result<Self, Error> {
         Ok(Self {
             seed: settings.seed,
             time: settings.time,
@@ -279,6 +282,7 @@ impl Tracer {
             counts: Counts::default(),
             fallbacks: Fallbacks::default(),
             programs: BTreeSet::new(),
+            view,
             limit: settings.limit,
             sync_time: settings.sync_time,
             timer_slack: settings.timer_slack,
@@ -373,6 +377,7 @@ impl Tracer {
         };
         call.may_have_signal = std::mem::take(&mut thread.may_have_signal);
         self.time += self.schedule.account(call.number);
+        self.offer_program(&call)?;
         let step = match self.attempt(&mut call) {
             Err(Halt::Errno(errno)) => Step::Answer(failure(errno)),
             Err(Halt::Park(wait)) => Step::Park(wait),
@@ -395,9 +400,10 @@ impl Tracer {
                 return Ok(());
             }
         };
-        self.film.add(self.time, format_args!("{call} = {}", call::Shown(result)));
+        self.film.add(self.time, format_args!("{call} = {}", call::Shown(call.number, result)));
         self.watch_fallbacks(&call, result);
         self.watch_storage(&call, result);
+        self.note_opened(&call, result);
         if self.thread(tracee).wait.is_none() { self.run_to_call(tracee) } else { Ok(()) }
     }
 

@@ -8,11 +8,12 @@ use crate::error::Error;
 use crate::film::Film;
 use crate::recording::Boot;
 use crate::run::{Ending, Outcome, Run};
+use crate::view::View;
 
 /// The time between the end of a run and the next boot.
 pub const DOWNTIME: Duration = Duration::from_secs(10);
 
-pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
+pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Error> {
     let mirror =
         run.data.filter(|data| data.is_recorded).map(|data| Mirror::new(data.path, data.injection)).transpose()?;
     let settings = Settings {
@@ -26,11 +27,13 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
         timer_slack: super::TIMER_SLACK,
         latency: Duration::ZERO,
     };
-    let mut tracer = Tracer::new(&settings, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
+    let name = &run.command[0];
+    let program = if name.as_encoded_bytes().contains(&b'/') { None } else { view.find_program(name)? };
+    let mut tracer = Tracer::new(&settings, view, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
     let launch = Launch {
         host: 0,
         key: run.boot.number,
-        program: &run.command[0],
+        program: program.as_ref().map_or(name, |path| path.as_os_str()),
         command: run.command,
         environment: &run.surroundings.environment,
         input: run.input,
@@ -50,7 +53,17 @@ pub fn trace(run: &Run<'_>) -> std::result::Result<Outcome, Error> {
     let Film { calls, digest, text: film, .. } = tracer.film;
     let next_boot = Boot { number: run.boot.number + 1, time: tracer.time + DOWNTIME };
     let recording = tracer.hosts[0].mirror.take().map(|mirror| mirror.into_recording(next_boot));
-    Ok(Outcome { ending, digest, calls, time: tracer.time, last_output, refusals, film, recording })
+    Ok(Outcome {
+        ending,
+        digest,
+        opened: tracer.view.inputs(),
+        calls,
+        time: tracer.time,
+        last_output,
+        refusals,
+        film,
+        recording,
+    })
 }
 
 impl Tracer {

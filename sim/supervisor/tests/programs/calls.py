@@ -287,6 +287,10 @@ def machine():
         print(call("sysinfo", status), int(memory.read().split()[1]) > 0, status[4] >= status[5] > 0)
         print(int(own.read().split()[3]) == os.getppid())
     print(call("getrusage", 0, status), status[4] > 0, call("times", status) > 0)
+    print(os.uname().sysname, os.uname().machine, call("uname", 8), call("getgroups", -1))
+    print(call("setrlimit", 7, words(90, 80)), call("setrlimit", 7, words(70, 80)), call("getrlimit", 99, status))
+    print(call("getrlimit", 7, status), status[:2], call("dup2", 0, 70), subprocess.getoutput("ulimit -n"))
+    print(call("prlimit64", os.getpid(), 7, words(80, 80), status), status[:2], call("dup2", 0, 70))
 
 
 signal.signal(signal.SIGALRM, lambda *_: None)

@@ -11,6 +11,7 @@ mod exec;
 mod mistakes;
 mod processor;
 mod sweep;
+mod travel;
 mod verdicts;
 
 use std::path::{Path, PathBuf};

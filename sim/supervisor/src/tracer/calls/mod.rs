@@ -7,10 +7,14 @@ mod datagrams;
 mod file_io;
 mod files;
 mod futex;
+mod identity;
+mod limits;
+mod listing;
 mod locks;
 mod machine;
 mod mappings;
 mod messages;
+mod paths;
 mod policy;
 mod ports;
 mod procfs;
@@ -31,6 +35,7 @@ pub(super) use self::aio::Aio;
 pub(super) use self::clock::{BEGINNING, UPTIME};
 pub(super) use self::datagrams::Datagrams;
 pub(super) use self::futex::Futex;
+pub use self::limits::Limits;
 pub(super) use self::policy::Policy;
 pub(super) use self::ports::Sockets;
 pub(super) use self::status::Inodes;
@@ -122,6 +127,8 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         statfs | fstatfs => Tracer::statfs,
         getdents64 => Tracer::list,
 
+        getrlimit | setrlimit | prlimit64 => Tracer::resource_limit,
+        uname | getgroups => Tracer::identity,
         getrandom => Tracer::random,
         getpriority
         | setpriority
@@ -182,22 +189,17 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | mlockall
         | munlockall
         | membarrier
-        | uname
         | prctl
         | capget
         | capset
         | get_robust_list
         | process_vm_readv
-        | getrlimit
-        | setrlimit
-        | prlimit64
         | getppid
         | getpgid
         | getpgrp
         | setpgid
         | getsid
         | setsid
-        | getgroups
         | getresuid
         | getresgid
         | setuid

@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::Descriptor;
 use super::clock::{BEGINNING, UPTIME};
+use super::identity::{MOUNTS, RELEASE, VERSION, setting};
 use super::machine::{MEMORY, RESIDENT};
 use crate::error::Context;
 use crate::tracer::{Result, Tracer};
@@ -33,8 +34,19 @@ impl Tracer {
                 let id = format!("{:032x}", xxh3_128_with_seed(&time.to_le_bytes(), self.seed));
                 format!("{}-{}-4{}-8{}-{}\n", &id[..8], &id[8..12], &id[13..16], &id[17..20], &id[20..])
             }
-            ["sys", ..] | ["version" | "filesystems"] | [_, .., "auxv" | "cmdline" | "comm" | "environ" | "limits"] => {
-                return Ok(None);
+            ["sys", ref name @ ..] => return Ok(setting(&name.join("/")).map(|value| format!("{value}\n"))),
+            [_, .., "auxv" | "cmdline" | "comm" | "environ"] => return Ok(None),
+            ["version"] => format!("Linux version {RELEASE} {VERSION}\n"),
+            ["filesystems"] => "nodev\tproc\nnodev\ttmpfs\n\text4\n".into(),
+            [_, .., "mounts"] => MOUNTS.map(|[source, path, kind]| format!("{source} {path} {kind} rw 0 0\n")).concat(),
+            [_, .., "mountinfo"] => {
+                let line = |(id, [source, path, kind]): (u8, [&str; 3])| {
+                    format!("{id} 1 0:{id} / {path} rw - {kind} {source} rw\n")
+                };
+                (1..).zip(MOUNTS).map(line).collect()
+            }
+            [thread, .., "limits"] => {
+                self.processes[&self.process_of(thread.parse().map_err(|_| Errno::ESRCH)?)?].limits.to_string()
             }
             ["cpuinfo"] => crate::processor::model::cpuinfo(),
             ["meminfo"] => format!("MemTotal: {kilobytes} kB\nMemFree: {0} kB\nMemAvailable: {0} kB\n", kilobytes / 2),
@@ -49,8 +61,9 @@ impl Tracer {
                 // By the numbers of proc(5). Relatives, threads and addresses are real.
                 let fields = fields.split(' ').zip(3..).map(|(field, number)| match number {
                     3 if field != "Z" => "R".into(),
-                    3..=8 | 20 | 23 | 25..=28 | 45.. => field.into(),
+                    3..=8 | 20 | 23 | 26..=28 | 45.. => field.into(),
                     24 => pages.to_string(),
+                    25 => u64::MAX.to_string(),
                     _ => "0".to_owned(),
                 });
                 format!("{name}) {}", fields.collect::<Vec<_>>().join(" "))

@@ -1,9 +1,10 @@
 //! What a program learns about files. The numbers of devices and inodes, and the times of changes, would differ between runs.
 //!
 //! So the numbers count up in the order in which the program sees them, and a file that the run has changed has a virtual time.
-//! The other files keep their times, by which programs such as Python check their caches.
+//! The files of the machine hide how they were installed: they have one device, one date, one link, and the umask 022.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use nix::libc;
@@ -13,11 +14,18 @@ use syscalls::Sysno;
 use super::clock::{BEGINNING, Unit};
 use crate::error::{Context, Error};
 use crate::tracer::{Call, Result, Step, Tracer};
+use crate::view::BEGAN;
+
+const MACHINE_DEVICE: u64 = 9;
+/// A day before the first boot.
+const MACHINE_DATE: [u64; 2] = [BEGINNING.as_secs() - 24 * 3600, 0];
+const BLOCK: u64 = 4096;
 
 pub struct Inodes {
+    /// By the real device.
     devices: BTreeMap<u64, u64>,
-    /// By the real device and inode.
-    numbers: BTreeMap<(u64, u64), u64>,
+    /// For each device that the program sees, by the real device and inode.
+    numbers: BTreeMap<u64, BTreeMap<(u64, u64), u64>>,
     changed: BTreeMap<(u64, u64), Duration>,
     /// The real time at which the run began.
     began: [u64; 2],
@@ -25,61 +33,108 @@ pub struct Inodes {
     pub proc: u64,
 }
 
-fn number_of<K: Ord>(numbers: &mut BTreeMap<K, u64>, key: K) -> u64 {
-    let next = numbers.len() as u64 + 10;
-    *numbers.entry(key).or_insert(next)
+/// The fields of `stat` and `statx` that depend on the machine.
+#[derive(Clone, Copy)]
+struct Status {
+    device: u64,
+    inode: u64,
+    mode: u32,
+    links: u64,
+    len: u64,
+    sectors: u64,
+    modified: [u64; 2],
+}
+
+fn change_time(file: &FileStat) -> [u64; 2] {
+    [file.st_ctime as u64, file.st_ctime_nsec as u64]
 }
 
 impl Inodes {
     pub fn new() -> std::result::Result<Self, Error> {
         let (devices, numbers, changed) = Default::default();
         let proc = stat("/proc").doing("look at /proc")?.st_dev;
-        // This is the first file system of the run, and nobody has listed it yet.
-        let first = stat("/dev").doing("look at /dev")?;
-        Ok(Self { devices, numbers, changed, began: [first.st_atime as u64, first.st_atime_nsec as u64], proc })
+        let began = change_time(&stat(BEGAN).doing("look at /dev")?);
+        Ok(Self { devices, numbers, changed, began, proc })
     }
 
     pub fn touch(&mut self, file: &FileStat, date: Duration) {
         self.changed.insert((file.st_dev, file.st_ino), date);
     }
 
-    /// The device, the inode and the time of the last change, as the program sees them.
-    fn disguise(
-        &mut self,
-        (device, inode): (u64, u64),
-        mode: u32,
-        time: [u64; 2],
-        date: Duration,
-    ) -> (u64, u64, [u64; 2]) {
-        let time = match mode & libc::S_IFMT {
-            // Only the program itself can have set a time in the far future.
-            libc::S_IFREG if time < self.began || time[0] > self.began[0] + 24 * 3600 => time,
-            libc::S_IFREG => Unit::Nanos.encode(*self.changed.entry((device, inode)).or_insert(date)),
-            _ => Unit::Nanos.encode(self.changed.get(&(device, inode)).copied().unwrap_or(BEGINNING)),
-        };
-        (number_of(&mut self.devices, device), self.number(device, inode), time)
+    /// No program can set `change_time`.
+    fn is_of_machine(&self, mode: u32, change_time: [u64; 2]) -> bool {
+        match mode & libc::S_IFMT {
+            libc::S_IFREG | libc::S_IFDIR | libc::S_IFLNK => change_time < self.began,
+            kind => kind == libc::S_IFCHR,
+        }
     }
 
-    fn number(&mut self, device: u64, inode: u64) -> u64 {
+    fn disguise(&mut self, mut file: Status, change_time: [u64; 2], date: Duration) -> Status {
+        let (key, kind) = ((file.device, file.inode), file.mode & libc::S_IFMT);
+        let is_of_machine = self.is_of_machine(file.mode, change_time);
+        (file.device, file.inode) = self.numbers(key, is_of_machine);
+        let is_recent = file.modified >= self.began && file.modified[0] <= self.began[0] + 24 * 3600;
+        file.modified = match kind {
+            libc::S_IFREG if is_of_machine => MACHINE_DATE,
+            libc::S_IFREG if is_recent => Unit::Nanos.encode(*self.changed.entry(key).or_insert(date)),
+            // The program itself has set this time.
+            libc::S_IFREG if self.changed.contains_key(&key) => file.modified,
+            libc::S_IFREG => MACHINE_DATE,
+            _ => Unit::Nanos.encode(self.changed.get(&key).copied().unwrap_or(BEGINNING)),
+        };
+        if is_of_machine && matches!(kind, libc::S_IFREG | libc::S_IFDIR) {
+            file.len = if kind == libc::S_IFDIR { BLOCK } else { file.len };
+            file.sectors = file.len.next_multiple_of(BLOCK) / 512;
+            file.links = 1;
+            file.mode &= !0o022;
+        }
+        file
+    }
+
+    /// The device and the inode, as the program sees them. The first file of a device decides whether it is the machine's.
+    fn numbers(&mut self, file @ (real, _): (u64, u64), is_of_machine: bool) -> (u64, u64) {
+        let next = self.numbers.last_key_value().map_or(MACHINE_DEVICE, |(last, _)| *last) + 1;
+        let device = *self.devices.entry(real).or_insert(if is_of_machine { MACHINE_DEVICE } else { next });
+        let inodes = self.numbers.entry(device).or_default();
+        let next = inodes.len() as u64 + 10;
         // A file in `/proc` gets a new inode whenever the kernel has evicted it.
-        if device == self.proc { 1 } else { number_of(&mut self.numbers, (device, inode)) }
+        (device, if real == self.proc { 1 } else { *inodes.entry(file).or_insert(next) })
+    }
+
+    pub fn number_of(&mut self, file: &FileStat) -> u64 {
+        self.numbers((file.st_dev, file.st_ino), self.is_of_machine(file.st_mode, change_time(file))).1
+    }
+
+    /// Python compiles a module again if its date is not the one in its cache. That would take seconds in each run.
+    fn is_compiled_python(&self, call: &Call, path: &Path) -> bool {
+        let cache = || stat(&call.tracee.reach("cwd", &path.with_file_name("__pycache__")));
+        path.extension() == Some("py".as_ref()) && cache().is_ok_and(|cache| change_time(&cache) < self.began)
     }
 }
 
 impl Tracer {
     pub(super) fn stat(&mut self, call: &mut Call) -> Result<Step> {
         let position = usize::from(call.number == Sysno::newfstatat);
-        if call.number != Sysno::fstat && call.args[position] != 0 {
-            call.path(position)?;
-        }
+        let path =
+            (call.number != Sysno::fstat && call.args[position] != 0).then(|| call.path(position)).transpose()?;
         let (result, address) = (call.run()?, call.args[position + 1]);
         if result == 0 {
             let mut words: [u64; 15] = call.tracee.read_words(address)?;
-            let [device, inode, _, mode, .., seconds, nanos, _, _] = words;
-            let time;
-            (words[0], words[1], time) =
-                self.inodes.disguise((device, inode), mode as u32, [seconds, nanos], self.date());
-            words[9..].copy_from_slice([time; 3].as_flattened());
+            let [device, inode, links, mode_and_user, _, _, len, _, sectors, ..] = words;
+            let (mode, modified) = (mode_and_user as u32, [words[11], words[12]]);
+            let real = Status { device, inode, mode, links, len, sectors, modified };
+            let mut file = self.inodes.disguise(real, [words[13], words[14]], self.date());
+            if file.modified == MACHINE_DATE && path.is_some_and(|path| self.inodes.is_compiled_python(call, &path)) {
+                file.modified = modified;
+            }
+            words[..4].copy_from_slice(&[
+                file.device,
+                file.inode,
+                file.links,
+                mode_and_user >> 32 << 32 | u64::from(file.mode),
+            ]);
+            words[6..9].copy_from_slice(&[file.len, BLOCK, file.sectors]);
+            words[9..].copy_from_slice([file.modified; 3].as_flattened());
             call.tracee.write_words(address, words)?;
         }
         Ok(Step::Answer(result))
@@ -92,11 +147,25 @@ impl Tracer {
         let result = call.run_with(3, call.args[3] | u64::from(libc::STATX_BASIC_STATS))?;
         if result == 0 {
             let mut words: [u64; 19] = call.tracee.read_words(call.args[4])?;
-            let [_, _, _, group_and_mode, inode, .., seconds, nanos, _, device, _mount] = words;
-            let (file, mode) = ((makedev(device & 0xffff_ffff, device >> 32), inode), (group_and_mode >> 32) as u32);
-            let (device, inode, time) = self.inodes.disguise(file, mode, [seconds, nanos], self.date());
-            (words[4], words[17], words[18]) = (inode, device << 32, device);
-            words[8..16].copy_from_slice([time; 4].as_flattened());
+            let [mask, _, links_and_user, group_and_mode, inode, len, sectors, .., device, _mount] = words;
+            let low = u64::from(u32::MAX);
+            let (device, mode) = (makedev(device & low, device >> 32), (group_and_mode >> 32) as u32);
+            let real = Status {
+                device,
+                inode,
+                mode,
+                links: links_and_user & low,
+                len,
+                sectors,
+                modified: [words[14], words[15]],
+            };
+            let file = self.inodes.disguise(real, [words[12], words[13]], self.date());
+            words[0] = (mask & low) | u64::from(libc::STATX_BTIME) | (BLOCK << 32);
+            words[2] = (links_and_user & !low) | file.links;
+            words[3] = (group_and_mode & low) | (u64::from(file.mode) << 32);
+            words[4..7].copy_from_slice(&[file.inode, file.len, file.sectors]);
+            words[8..16].copy_from_slice([file.modified; 4].as_flattened());
+            (words[17], words[18]) = (file.device << 32, file.device);
             call.tracee.write_words(call.args[4], words)?;
         }
         Ok(Step::Answer(result))
@@ -110,17 +179,5 @@ impl Tracer {
             call.tracee.write_words(call.args[1] + 16, [all, free, free, all, free, 0])?;
         }
         Ok(Step::Answer(result))
-    }
-
-    pub(super) fn list(&mut self, call: &mut Call) -> Result<Step> {
-        let (device, len) = (self.first_descriptor(call)?.status.st_dev, call.run()?);
-        let (mut entries, mut at) = (call.tracee.read(call.args[1], len.max(0) as usize)?, 0);
-        // An entry begins with its inode, a position, and its own length.
-        while let Some((inode, rest)) = entries[at..].split_first_chunk_mut() {
-            *inode = self.inodes.number(device, u64::from_ne_bytes(*inode)).to_ne_bytes();
-            at += usize::from(u16::from_ne_bytes([rest[8], rest[9]]));
-        }
-        call.tracee.write(call.args[1], &entries)?;
-        Ok(Step::Answer(len))
     }
 }

@@ -8,8 +8,6 @@
 //! A user namespace gives the tracer the rights for all this, so it needs no root. When the tracer ends, the kernel kills all
 //! that is left of the run. This keeps accidents away from the machine, but is no defence against a hostile program.
 
-mod mounts;
-
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 
@@ -22,39 +20,40 @@ use nix::unistd::{Gid, Pid, Uid, sethostname, setsid};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::mounts::Files;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
 use crate::run::{Outcome, Run, Surroundings};
+use crate::view::{self, ALLOW_NAMESPACES, Files, View, WORKING_DIRECTORY, conda};
 use crate::{kernel, tracer};
 
-/// The user and the group of the program. Nearly all machines have a name for this number, and PostgreSQL refuses root.
+/// The user and the group of the program. PostgreSQL refuses root.
 const NOBODY: u32 = 65534;
 
-const ALLOW_NAMESPACES: &str = "See the settings user.max_user_namespaces and kernel.apparmor_restrict_unprivileged_userns of \
-                                sysctl; in a container, see its seccomp profile";
-
 pub fn play(run: &Run<'_>) -> Result<Outcome, Error> {
-    let Surroundings { working_directory, shown, .. } = run.surroundings;
+    let Surroundings { working_directory, shown, search, opened, .. } = run.surroundings;
     let disks = run.data.iter().map(|data| (data.path, data.contents)).collect();
-    isolate(&Files { working_directory, shown, disks }, run.boot, || tracer::trace(run))
+    let files = Files { working_directory, shown, search, disks };
+    let mut outcome = isolate(&files, run.boot, |view| tracer::trace(run, view))?;
+    opened.borrow_mut().extend(std::mem::take(&mut outcome.opened));
+    Ok(outcome)
 }
 
 /// Runs `trace` as process 1 of new namespaces.
 pub fn isolate<T: Serialize + DeserializeOwned>(
     files: &Files<'_>,
     boot: Boot,
-    trace: impl FnOnce() -> Result<T, Error>,
+    trace: impl FnOnce(View) -> Result<T, Error>,
 ) -> Result<T, Error> {
     use CloneFlags as F;
     crate::processor::model::check_machine()?;
     crate::processor::cache::open();
     let namespaces =
         F::CLONE_NEWUSER | F::CLONE_NEWPID | F::CLONE_NEWNS | F::CLONE_NEWNET | F::CLONE_NEWIPC | F::CLONE_NEWUTS;
+    let prefixes = conda::prefixes(files.search)?;
     let (mut reader, mut writer) = std::io::pipe().doing("create a pipe")?;
     let (user, group) = (Uid::effective(), Gid::effective());
     let tracer = kernel::fork(namespaces, move || {
-        let result = enter(user, group, boot).and_then(|()| mounts::arrange(files)).and_then(|()| trace());
+        let result = enter(user, group, boot).and_then(|()| View::arrange(files, &prefixes)).and_then(trace);
         let answer = postcard::to_stdvec(&result).doing("pass on the name of a file that is not UTF-8");
         let answer = answer.or_else(|error| postcard::to_stdvec(&Err::<T, _>(error))).expect("an error is plain data");
         writer.write_all(&answer).expect("the parent reads it");
@@ -83,10 +82,10 @@ pub fn boot_host(files: &Files<'_>) -> Result<Vec<File>, Error> {
     let own = [open("mnt")?, open("ipc")?];
     unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWIPC)
         .needing("namespaces for each host", ALLOW_NAMESPACES)?;
-    mounts::arrange_host(files).doing("give a host its own temporary files")?;
+    view::arrange_host(files).doing("give a host its own temporary files")?;
     let new = vec![open("mnt")?, open("ipc")?];
     own.iter().try_for_each(|namespace| setns(namespace, CloneFlags::empty())).doing("leave a host")?;
-    std::env::set_current_dir(files.working_directory).doing("enter the working directory")?;
+    std::env::set_current_dir(WORKING_DIRECTORY).doing("enter the working directory")?;
     Ok(new)
 }
 
@@ -106,9 +105,10 @@ fn enter(user: Uid, group: Gid, boot: Boot) -> Result<(), Error> {
         std::fs::write("/proc/sys/kernel/ns_last_pid", (10_000 * boot.number).to_string())
             .needing("a choice of process numbers", "The kernel needs CONFIG_CHECKPOINT_RESTORE")?;
     }
-    // The tracer has two descriptors for each connection.
-    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).doing("read a limit")?;
-    setrlimit(Resource::RLIMIT_NOFILE, most, most).doing("set a limit")?;
+    // The tracer has two descriptors for each connection, and writes the files of the disks.
+    for resource in [Resource::RLIMIT_NOFILE, Resource::RLIMIT_FSIZE] {
+        getrlimit(resource).and_then(|(_, most)| setrlimit(resource, most, most)).doing("raise a limit")?;
+    }
     setsid().doing("leave the terminal")?;
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
     // Only one thread runs at a time, and to wake another processor takes longer than a call.
