@@ -22,8 +22,8 @@ const BYTES_PER_ARGUMENT: usize = 100_000;
 
 const MAX_DURATION: Duration = Duration::from_hours(24);
 
-/// A session stays with a sound node for so many calls on average.
-const CALLS_PER_VISIT: u64 = 50;
+/// A session stays with a sound node for so many calls on average. The seed chooses.
+const CALLS_PER_VISIT: [u64; 2] = [5, 50];
 
 /// Of the thread of a session, in bytes.
 const STACK: usize = 8 << 20;
@@ -114,6 +114,7 @@ impl Job {
 
     fn work(&self, generator: &dyn Generator) -> Result<(), Stop> {
         let (pace, shared) = (Pace::start(self), Shared::new(self.seed));
+        let calls_per_visit = CALLS_PER_VISIT[below(&mut Dice::of([self.seed, DICE, 0, 1]), 2) as usize];
         let run_session = |id: u32| {
             let mut session = Session::new(self, id, protocols::open);
             let dice = &mut Dice::of([self.seed, DICE, id.into(), 0]);
@@ -121,9 +122,10 @@ impl Job {
                 if !session.connect(pace.end()) {
                     break;
                 }
-                let reads = session.is_reader() || below(dice, 100) < generator.read_percent();
+                // A read shows whether this node knows what the last one has acknowledged.
+                let reads = session.is_reader() || session.has_moved() || below(dice, 100) < generator.read_percent();
                 let call = if reads { generator.read(&shared, dice) } else { generator.write(&shared, dice) };
-                if perform(&mut session, &call).is_ok() && below(dice, CALLS_PER_VISIT) == 0 {
+                if perform(&mut session, &call).is_ok() && below(dice, calls_per_visit) == 0 {
                     session.roam();
                 }
             }

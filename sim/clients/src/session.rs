@@ -24,6 +24,8 @@ pub(crate) struct Session<'a, C> {
     connection: Option<C>,
     /// An index into the nodes of the job.
     node: usize,
+    /// The node of the last call.
+    last_node: Option<usize>,
     has_met_replica: bool,
     /// The last failure at each node.
     troubles: Vec<Option<String>>,
@@ -35,12 +37,26 @@ impl<'a, C> Session<'a, C> {
         // Readers and writers alternate, and each kind should begin at all nodes.
         let rank = if job.client.reads_replicas() { id.div_ceil(2) } else { id };
         let node = rank as usize % nodes;
-        Self { job, id, open, connection: None, node, has_met_replica: false, troubles: vec![None; nodes] }
+        Self {
+            job,
+            id,
+            open,
+            connection: None,
+            node,
+            last_node: None,
+            has_met_replica: false,
+            troubles: vec![None; nodes],
+        }
     }
 
     /// Whether it only reads, and accepts a replica.
     pub fn is_reader(&self) -> bool {
         self.job.phase == Phase::Work && self.job.client.reads_replicas() && self.id % 2 == 1
+    }
+
+    /// Whether its next call goes to another node than its last one.
+    pub fn has_moved(&self) -> bool {
+        self.last_node.is_some_and(|last| last != self.node)
     }
 
     /// Tries the nodes in turn, unless it has a connection. Returns whether it got one before the deadline.
@@ -85,6 +101,7 @@ impl<'a, C> Session<'a, C> {
     /// Uses the connection, and gives it up unless the node has answered properly.
     pub fn attempt<T>(&mut self, work: impl FnOnce(&mut C) -> Result<T, Failure>) -> Result<T, Failure> {
         let connection = self.connection.as_mut().ok_or_else(|| Failure::Unavailable("no connection".to_owned()))?;
+        self.last_node = Some(self.node);
         work(connection).inspect_err(|failure| {
             self.troubles[self.node] = Some(failure.to_string());
             if !matches!(failure, Failure::Refused(_)) {
