@@ -34,6 +34,12 @@ pub(crate) struct Cluster {
     pub promise: Promise,
     pub faults: BTreeSet<Kind>,
     pub failover: Option<Failover>,
+    /// A text that a node prints when it begins to lead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// Texts of the logs for which faults can wait.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cues: Vec<String>,
     pub names: Names,
     pub duration_us: u64,
     /// For the start, and for the recovery.
@@ -50,6 +56,8 @@ pub(crate) struct Node {
     /// The exit codes with which the server may end at any time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exits: Vec<u8>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub maintenance: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +84,10 @@ pub(crate) struct Failover {
 }
 
 impl Cluster {
+    pub fn has_maintenance(&self) -> bool {
+        self.nodes.iter().any(|node| !node.maintenance.is_empty())
+    }
+
     pub fn judge(&self) -> Result<Judge, sim_clients::Error> {
         match &self.client {
             Client::BuiltIn(client) => client.check().map(|()| client.judge()),

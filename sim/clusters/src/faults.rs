@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use sim_core::hardware::faults::FaultName;
-use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, FaultKind};
+use sim_supervisor::cluster::{Aim, Cue, DiskCall, DiskFailure, FaultKind, Target};
 
 use crate::cluster::name;
 
@@ -67,6 +67,11 @@ impl Kind {
         matches!(self, Self::PowerLoss | Self::SlowDisk | Self::DiskErrors | Self::FullDisk | Self::DroppedPages)
     }
 
+    /// Whether it strikes once, and lasts until the faults end.
+    pub fn lasts(self) -> bool {
+        matches!(self, Self::SlowDisk | Self::SlowNetwork | Self::Starve | Self::DroppedPages | Self::Failover)
+    }
+
     pub fn list(kinds: &BTreeSet<Self>) -> String {
         FaultName::list(kinds.iter().map(|kind| NAMES[*kind as usize].1))
     }
@@ -87,18 +92,23 @@ pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
         (Some(call), 0) => format!(" before its next {call}"),
         (Some(call), _) => format!(" before a {call}, when {skip} more have passed"),
     };
-    let runs = |action: &Action| format!("runs `{}`", action.command.last().map_or("", String::as_str));
     let (kind, node, text) = match fault {
+        FaultKind::Aimed { aim, kind } => {
+            let plain = about(kind, nodes);
+            return About { text: plain.text + &aim_clauses(aim), ..plain };
+        }
+        FaultKind::Congestion { node } => (Kind::SlowNetwork, node, "has the other nodes' traffic queued".into()),
         FaultKind::Partition { cuts } => return About { kind: Kind::Partition, node: None, text: links(cuts, nodes) },
         FaultKind::Kill { node, before, skip } => (Kind::Kill, node, format!("is killed{}", when(before, skip))),
         FaultKind::PowerLoss { node, before, skip } => {
             (Kind::PowerLoss, node, format!("loses power{}", when(before, skip)))
         }
         FaultKind::Loss { node, then } => {
-            let then = then.as_ref().map_or(String::new(), |it| format!(", and then {} {}", name(it.node), runs(it)));
+            let then =
+                then.as_ref().map_or(String::new(), |it| format!(", and then {} {}", name(it.node), runs(&it.command)));
             (Kind::Failover, node, format!("is lost for good{then}"))
         }
-        FaultKind::Action(action) => (Kind::Failover, &action.node, runs(action)),
+        FaultKind::Action(action) => (Kind::Failover, &action.node, runs(&action.command)),
         FaultKind::Pause { node } => (Kind::Pause, node, "is paused".into()),
         FaultKind::SlowNetwork { node, longest, split_ppm } => (
             Kind::SlowNetwork,
@@ -133,6 +143,37 @@ pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
         other => unreachable!("each fault of the supervisor needs a kind: {other:?}"),
     };
     About { kind, node: Some(*node), text: format!("{} {text}", name(*node)) }
+}
+
+pub(crate) fn runs(command: &[String]) -> String {
+    format!("runs `{}`", command.last().map_or("", String::as_str))
+}
+
+/// What a node does when it gives this cue.
+pub(crate) fn gives(cue: &Cue) -> String {
+    match cue {
+        Cue::Request => "gets a request".into(),
+        Cue::Reply => "answers a client".into(),
+        Cue::Message => "hears from another node".into(),
+        Cue::ForwardedRequest => "hears from a node that has a request".into(),
+        Cue::Line(text) => format!("prints `{text}`"),
+        Cue::UnusualLine => "prints an unusual line".into(),
+        Cue::Maintenance => "begins maintenance".into(),
+        other => unreachable!("each cue of the supervisor needs words: {other:?}"),
+    }
+}
+
+fn aim_clauses(aim: &Aim) -> String {
+    let node = name(aim.node);
+    let delay = (!aim.delay.is_zero()).then(|| format!(", {:?} later", aim.delay));
+    let cue = aim.cue.as_ref().map(|cue| format!(", when {node} {}", gives(cue)));
+    let count = (aim.skip > 0).then(|| format!(" {} times", u64::from(aim.skip) + 1));
+    let target = match aim.target {
+        Target::Leader => Some(format!(" ({node} stands for the leader)")),
+        Target::Any => Some(format!(" ({node} stands for any node)")),
+        _ => None,
+    };
+    [cue, count, delay, target].into_iter().flatten().collect()
 }
 
 fn call(call: DiskCall) -> String {

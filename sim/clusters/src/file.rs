@@ -18,7 +18,8 @@ use crate::faults::{Kind, NAMES};
 use crate::plan;
 
 const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
-const OPTIONAL: [&str; 8] = ["install", "path", "environment", "duration", "patience", "faults", "names", "failover"];
+const OPTIONAL: [&str; 10] =
+    ["install", "path", "environment", "duration", "patience", "faults", "names", "failover", "leader", "cues"];
 
 /// The keys of the two kinds of clients.
 const OF_BUILT_IN: [&str; 12] = [
@@ -57,6 +58,8 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
             install: top.get("install", text)?,
             environment: top.get("environment", environment)?.unwrap_or_default(),
             faults: faults.unwrap_or_else(|| default_faults(failover.is_some())),
+            leader: top.get("leader", part_of_line)?,
+            cues: top.get("cues", |item| item.list().into_iter().map(part_of_line).collect())?.unwrap_or_default(),
             names: top.get("names", names)?.unwrap_or(Names::Ordered),
             duration_us: top.get("duration", |item| item.duration(DURATIONS_US))?.unwrap_or(5_000_000),
             patience_us: top.get("patience", |item| item.duration(DURATIONS_US))?.unwrap_or(60_000_000),
@@ -78,6 +81,11 @@ fn text(item: Item<'_>) -> Result<String, Flaw> {
 
 fn texts(item: Item<'_>) -> Result<Vec<String>, Flaw> {
     item.list().into_iter().map(text).collect()
+}
+
+fn part_of_line(item: Item<'_>) -> Result<String, Flaw> {
+    let text = text(item)?;
+    if text.contains('\n') { Err(item.needs("a part of one line of the log")) } else { Ok(text) }
 }
 
 /// The table of a line like `[client]`.
@@ -119,7 +127,7 @@ fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
 fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
     let mut nodes = Vec::new();
     for item in list.list() {
-        let table = item.table(&["count", "data", "setup", "start", "ready", "exits"])?;
+        let table = item.table(&["count", "data", "setup", "start", "ready", "exits", "maintenance"])?;
         let count = table.get("count", |item| item.number(1..=MAX_NODES))?.unwrap_or(1);
         let data = |item: Item<'_>| match count {
             1 => text(item),
@@ -127,6 +135,7 @@ fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
         };
         let node = Node {
             data: table.get("data", data)?,
+            maintenance: table.get("maintenance", texts)?.unwrap_or_default(),
             setup: table.get("setup", text)?,
             exits: table.get("exits", exit_codes)?.unwrap_or_default(),
             start: text(table.one_of("node", &["start"])?)?,
@@ -244,6 +253,8 @@ pub(crate) mod tests {
             ("#top", "[[node]]\ncount = 5\nstart = 'x'", 3, "10 nodes"),
             ("count = 5", "duration = '1s'", 5, "move it to the top"),
             ("count = 5", "exits = [256]", 5, "from 0 to 255"),
+            ("#top", r#"cues = ["a\nb"]"#, 3, "one line"),
+            ("count = 5", "maintenance = ['']", 5, "not empty"),
             ("count = 5", "ready = 70000", 5, "a port, or a command"),
             ("count = 5", "count = 2\ndata = 'db'", 6, "use $DATA"),
             ("start = 'db'", "", 4, "add `start`"),

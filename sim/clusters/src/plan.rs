@@ -52,6 +52,9 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan.sync_time = Duration::from_micros(scenario.sync_us);
     plan.timer_slack = Duration::from_micros(scenario.timer_slack_us);
     plan.faults.clone_from(&scenario.faults);
+    plan.maintenance.clone_from(&scenario.maintenance);
+    plan.leader_line.clone_from(&scenario.cluster.leader);
+    plan.has_priorities = scenario.has_priorities;
     let (first, working, last) = match &scenario.cluster.client {
         Client::BuiltIn(client) => {
             let addresses: Vec<Ipv4Addr> = plan.nodes.iter().map(|node| node.address).collect();

@@ -9,7 +9,7 @@ use sim_core::host::thread_cpu_us;
 use sim_core::isolation;
 use sim_core::report::{Counts, Report, Undone};
 use sim_core::verdict::Verdict;
-use sim_supervisor::cluster::{Branch, Line, Outcome};
+use sim_supervisor::cluster::{Branch, EventKind, Exit, Line, Outcome};
 
 use crate::error::Error;
 use crate::scenario::Scenario;
@@ -19,6 +19,11 @@ use crate::{NAME, plan, verdict, worker};
 
 /// How many runs may be filmed to find two that differ.
 const FILMED_RUNS: usize = 4;
+
+/// These are counted like faults, so that a sweep tells if a command of the file never succeeds, or a text is never printed.
+pub(crate) const MAINTENANCE: &str = "maintenance";
+pub(crate) const LEADER_LINE: &str = "line of `leader`";
+pub(crate) const CUE_LINE: &str = "line of `cues`";
 
 pub(crate) struct Run {
     pub report: Report<Remarks>,
@@ -72,6 +77,8 @@ impl Run {
         let mut plan = plan::of(scenario, &site.paths);
         plan.branch = branch;
         let (outcome, worker_us) = worker::play(&plan, &site.disks)?;
+        // From here on, each aimed fault names the node that it has hit.
+        let scenario = &Scenario { faults: outcome.faults.clone(), ..scenario.clone() };
 
         let mut history: Vec<&Line> = outcome.clients.iter().flat_map(|client| &client.output).collect();
         history.sort_by_key(|line| line.time);
@@ -127,6 +134,17 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts 
         ("failed disk call", outcome.counts.failed_disk_calls),
         ("reset connection", outcome.counts.resets),
     ];
+    faults.extend(outcome.events.iter().filter_map(|event| match event.kind {
+        EventKind::Aimed { cue: Some(_), .. } => Some(("fault on cue", 1)),
+        EventKind::MaintenanceExited { exit: Exit::Code(0), .. } => Some((MAINTENANCE, 1)),
+        EventKind::MaintenanceExited { .. } => Some(("failed maintenance", 1)),
+        _ => None,
+    }));
+    let lines_with = |texts: &[String]| {
+        outcome.logs.iter().flatten().filter(|line| texts.iter().any(|text| line.text.contains(text))).count() as u64
+    };
+    faults.push((LEADER_LINE, lines_with(scenario.cluster.leader.as_slice())));
+    faults.push((CUE_LINE, lines_with(&scenario.cluster.cues)));
     let mut faulty_until_us = 0;
     for entry in &timeline.entries {
         match entry.what {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::Invalid;
 use sim_core::report::seconds;
-use sim_supervisor::cluster::Fault;
+use sim_supervisor::cluster::{Fault, Maintenance};
 use sim_supervisor::dependencies::Dependencies;
 
-use crate::cluster::{Client, Cluster, DURATIONS_US, MAX_CLIENTS, MAX_NODES};
+use crate::cluster::{Client, Cluster, DURATIONS_US, MAX_CLIENTS, MAX_NODES, name};
 use crate::faults::{self, About};
 use crate::site::{Hashes, Paths};
 use crate::timeline::{micros, printable};
@@ -32,6 +32,11 @@ pub(crate) struct Scenario {
     pub faults: Vec<Fault>,
     #[serde(default, skip_serializing_if = "Dependencies::is_empty")]
     pub dependencies: Dependencies,
+    #[serde(default)]
+    pub maintenance: Vec<Maintenance>,
+    /// Whether drawn priorities choose the next thread.
+    #[serde(default)]
+    pub has_priorities: bool,
 }
 
 /// That of Linux with high-resolution timers.
@@ -78,9 +83,15 @@ impl Scenario {
         if let Client::BuiltIn(client) = &cluster.client {
             rows.extend(client.isolation_level().map(|level| ("isolation".into(), level.to_string())));
         }
+        if self.has_priorities {
+            rows.push(("threads".into(), "run by drawn priorities".into()));
+        }
         rows.extend(self.faults.iter().map(|fault| {
             let [at, duration] = [fault.at, fault.duration].map(|time| seconds(micros(time)));
             (format!("at {at} for {duration}"), self.about(fault).text)
+        }));
+        rows.extend(self.maintenance.iter().map(|it| {
+            (format!("at {}", seconds(micros(it.at))), format!("{} {}", name(it.node), faults::runs(&it.command)))
         }));
         rows.into_iter().map(|(label, text)| (label, printable(&text))).collect()
     }

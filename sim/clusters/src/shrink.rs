@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use sim_core::shrink::{Shrinker, with_other_seeds};
-use sim_supervisor::cluster::Fault;
+use sim_supervisor::cluster::{Fault, FaultKind, Maintenance};
 
 use crate::scenario::Scenario;
 use crate::site::Site;
@@ -29,7 +29,10 @@ pub(crate) fn propose(shrinker: &mut Shrinker<'_, Programs>) {
         shrinker.try_other_seeds(seeds);
         end_earlier(shrinker);
         shrinker.reduce(|all| all.faults.clone(), |all, faults| Scenario { faults, ..all.clone() });
+        shrinker.reduce(|all| all.maintenance.clone(), |all, maintenance| Scenario { maintenance, ..all.clone() });
     }
+    remove_aims(shrinker);
+    shrinker.adopt(vec![Scenario { has_priorities: false, ..shrinker.best().clone() }]);
     begin_later(shrinker);
     end_earlier(shrinker);
 }
@@ -44,6 +47,19 @@ fn remove_last_faults(shrinker: &mut Shrinker<'_, Programs>) {
         let is_adopted = shrinker.adopt(vec![shorter]);
         if !is_adopted {
             fewest = kept + 1;
+        }
+    }
+}
+
+/// An aim that stays tells the reader that the node or the moment matters.
+fn remove_aims(shrinker: &mut Shrinker<'_, Programs>) {
+    for place in 0..shrinker.best().faults.len() {
+        let mut plain = shrinker.best().clone();
+        let fault = &mut plain.faults[place];
+        if let FaultKind::Aimed { aim, kind } = fault.kind.clone() {
+            fault.at += aim.delay;
+            fault.kind = *kind;
+            shrinker.adopt(vec![plain]);
         }
     }
 }
@@ -71,7 +87,9 @@ fn excerpt(scenario: &Scenario, start: Duration, end: Duration) -> Scenario {
         let (at, until) = (within(fault.at), within(fault.at.saturating_add(fault.duration)));
         Fault { at, duration: until.saturating_sub(at), kind: fault.kind.clone() }
     };
+    let maintenance = scenario.maintenance.iter().filter(|it| it.at < end);
     Scenario {
+        maintenance: maintenance.map(|it| Maintenance::new(within(it.at), it.node, it.command.clone())).collect(),
         duration_us: micros(within(end)),
         faults: scenario.faults.iter().map(fault).collect(),
         ..scenario.clone()

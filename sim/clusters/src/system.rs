@@ -12,7 +12,7 @@ use sim_core::{Description, Note, Played, Purpose, System};
 use sim_supervisor::dependencies::Dependencies;
 
 use crate::cluster::Cluster;
-use crate::run::{Remarks, Run};
+use crate::run::{CUE_LINE, LEADER_LINE, MAINTENANCE, Remarks, Run};
 use crate::scenario::Scenario;
 use crate::site::{Hashes, Site};
 use crate::timeline::What;
@@ -98,6 +98,7 @@ impl System for Programs {
     fn size(scenario: &Scenario, _: &Report<Remarks>) -> Size {
         Size(vec![
             Dimension::new("faults", scenario.faults.len() as u64),
+            Dimension::new("maintenance", scenario.maintenance.len() as u64),
             Dimension::new("duration_us", scenario.duration_us).shown_as("work", " µs of virtual time"),
         ])
     }
@@ -111,7 +112,12 @@ impl System for Programs {
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
-        overrides.cluster.iter().flat_map(|cluster| &cluster.faults).map(|kind| kind.name()).collect()
+        let Some(cluster) = &overrides.cluster else { return Vec::new() };
+        let mut names: Vec<_> = cluster.faults.iter().map(|kind| kind.name()).collect();
+        names.extend(cluster.has_maintenance().then_some(MAINTENANCE));
+        names.extend(cluster.leader.is_some().then_some(LEADER_LINE));
+        names.extend((!cluster.cues.is_empty()).then_some(CUE_LINE));
+        names
     }
 
     fn has_function(_: &str) -> bool {

@@ -13,7 +13,7 @@ use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
 
 use crate::cluster::name;
 use crate::crash::{self, Unprovoked};
-use crate::faults::{About, Kind};
+use crate::faults::{About, Kind, gives, runs};
 use crate::scenario::Scenario;
 
 #[derive(Default, Serialize)]
@@ -149,6 +149,23 @@ impl Timeline {
                 About { kind: Kind::Kill | Kind::PowerLoss | Kind::Reset | Kind::Failover, .. } => return,
                 About { node, text, .. } => (node, format!("no longer: {text}"), What::Event),
             },
+            EventKind::Aimed { node, is_leader, ref cue, .. } => {
+                let role = if is_leader { "leads, and " } else { "" };
+                let deed = cue.as_ref().map_or_else(
+                    || "is the target of a fault, without a cue".into(),
+                    |cue| format!("{}: a fault has waited for that", gives(cue)),
+                );
+                let entry = on(node, &format!("{role}{deed}"));
+                // Several faults can share a cue.
+                if self.entries.last().is_some_and(|last| last.at_us == micros(time) && last.text == entry.1) {
+                    return;
+                }
+                entry
+            }
+            EventKind::MaintenanceStarted { node, maintenance } => {
+                on(node, &runs(&scenario.maintenance[maintenance].command))
+            }
+            EventKind::MaintenanceExited { node, exit } => on(node, &format!("ends its maintenance, which {exit}")),
             EventKind::ActionExited { exit, .. } => (None, format!("the command of the failover {exit}"), What::Event),
             EventKind::ClientExited { exit: Exit::Code(0), .. } => return,
             EventKind::ClientExited { exit, .. } => (None, format!("a client {exit}"), What::Event),

@@ -3,7 +3,11 @@
 //! Each seed turns about half of the kinds of faults off, because faults hide each other: a node that is down cannot be slow
 //! (Groce et al., "Swarm Testing", 2012). Each kind has a random stream of its own, so `--faults` leaves the others as they are.
 //! The first fifth of a run has no fault, so that there is something to lose.
+//!
+//! Under so many faults, a cluster rarely gets through a change of its leader. So some seeds *chase* the leader with one kind of
+//! fault, and have no other brief ones.
 
+mod aim;
 mod partition;
 
 use std::collections::BTreeSet;
@@ -29,7 +33,12 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
     let is_on = |kind: &Kind| chance(&mut stream(seed, kind.name(), 1), MILLION / 2);
     let kinds: BTreeSet<Kind> = cluster.faults.iter().copied().filter(is_on).collect();
     let kinds = if kinds.is_empty() { &cluster.faults } else { &kinds };
-    let mut faults: Vec<Fault> = kinds.iter().flat_map(|kind| draft(kind.name()).faults(*kind)).collect();
+    let mut chase = draft("chase");
+    let chasing_kind = chase.chasing_kind();
+    let mut faults = chasing_kind.map_or_else(Vec::new, |kind| chase.chase(kind));
+    for kind in kinds.iter().filter(|kind| chasing_kind.is_none() || kind.lasts()) {
+        faults.extend(draft(kind.name()).faults(*kind));
+    }
     faults.sort_by_key(|fault| fault.at);
     let mut hardware = draft("hardware");
     Scenario {
@@ -43,6 +52,8 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
         // The coarse timers are those of a kernel that ticks at 250 or 100 Hz.
         timer_slack_us: hardware.choose(&[fine_timer_slack_us(), 4_000, 10_000]),
         faults,
+        maintenance: draft("maintenance").maintenance(),
+        has_priorities: hardware.below(3) == 0,
     }
 }
 
@@ -85,16 +96,20 @@ impl<'a> Draft<'a> {
     }
 
     fn faults(mut self, kind: Kind) -> Vec<Fault> {
-        let count = match kind {
-            Kind::SlowDisk | Kind::SlowNetwork | Kind::Starve | Kind::DroppedPages | Kind::Failover => 1,
-            _ => 1 + self.below(1 + self.cluster.duration_us / SPAN_US),
+        let count = if kind.lasts() { 1 } else { 1 + self.below(1 + self.cluster.duration_us / SPAN_US) };
+        let episode = |_| {
+            let span = self.span();
+            self.episode(kind, span)
         };
-        (0..count).flat_map(|_| self.episode(kind)).collect()
+        let episodes: Vec<_> = (0..count).map(episode).collect();
+        episodes
+            .into_iter()
+            .flat_map(|episode| if kind.lasts() { episode } else { self.perhaps_aim(episode) })
+            .collect()
     }
 
     /// Draws what happens at one moment, to one node or to several.
-    fn episode(&mut self, kind: Kind) -> Vec<Fault> {
-        let brief = self.span();
+    fn episode(&mut self, kind: Kind, brief: Span) -> Vec<Fault> {
         // Slowness alone breaks little. It widens the windows that other faults must hit, so it lasts.
         let lasting = Span { at_us: self.calm_us(), for_us: self.cluster.duration_us - self.calm_us() };
         let all: Vec<usize> = (0..self.cluster.nodes.len()).collect();
@@ -112,7 +127,7 @@ impl<'a> Draft<'a> {
             Kind::PowerLoss => {
                 self.crashes(few, brief, before, |node, before, skip| FaultKind::PowerLoss { node, before, skip })
             }
-            Kind::Pause => on(&one, brief, &|node| FaultKind::Pause { node }),
+            Kind::Pause => self.pause(one[0], brief),
             Kind::Partition => self.partition(brief),
             Kind::SlowNetwork => {
                 on(&some, lasting, &|node| FaultKind::SlowNetwork { node, longest, split_ppm: ppm / 4 })
@@ -156,11 +171,22 @@ impl<'a> Draft<'a> {
         for &node in nodes {
             if before.is_none() && restart.at_us + restart.for_us < self.cluster.duration_us && self.below(3) > 0 {
                 let call = self.choose(&[DiskCall::Write, DiskCall::Sync, DiskCall::Name]);
-                let bound = self.choose(&[8, 16, 64]);
-                faults.push(restart.of(crash(node, Some(call), self.below(bound) as u32)));
+                faults.push(restart.of(crash(node, Some(call), self.below_one_of(&[8, 16, 64]) as u32)));
             }
         }
         faults
+    }
+
+    /// After a plain pause, a node reads all news of its peers at once. If these are late, it acts on what it knew before.
+    fn pause(&mut self, node: usize, span: Span) -> Vec<Fault> {
+        let can_congest = self.cluster.nodes.len() > 1 && self.cluster.faults.contains(&Kind::SlowNetwork);
+        if !can_congest || self.below(4) == 0 {
+            return vec![span.of(FaultKind::Pause { node })];
+        }
+        let later_us = self.below(span.for_us / 8);
+        // The queue drains in the last eighth.
+        let paused = Span { at_us: span.at_us + later_us, for_us: span.for_us * 7 / 8 - later_us };
+        vec![span.of(FaultKind::Congestion { node }), paused.of(FaultKind::Pause { node })]
     }
 
     /// The fault lasts, because most files are rarely synced. The page cache hides its damage, so it ends with a power loss.
@@ -188,6 +214,11 @@ impl<'a> Draft<'a> {
 
     fn below(&mut self, bound: u64) -> u64 {
         below(&mut self.dice, bound)
+    }
+
+    fn below_one_of(&mut self, bounds: &[u64]) -> u64 {
+        let bound = self.choose(bounds);
+        self.below(bound)
     }
 
     fn choose<T: Clone>(&mut self, items: &[T]) -> T {
@@ -223,7 +254,7 @@ mod tests {
         for nodes in ["count = 1", "count = 2", "count = 9"] {
             for (kind, seeds) in seeds_by_kind("count = 5", nodes) {
                 assert!(
-                    if kind.is_destructive() { seeds == 0 } else { (30..70).contains(&seeds) },
+                    if kind.is_destructive() { seeds == 0 } else { (20..85).contains(&seeds) },
                     "{kind:?}: {seeds}"
                 );
             }
@@ -240,7 +271,7 @@ mod tests {
     fn some_crashes_wait_for_a_recovery() {
         let cluster = Arc::new(changed("#top", "faults = ['kill']").unwrap());
         let mut seconds = 0;
-        for faults in (0..20).map(|seed| draw(seed, &cluster, &Hashes::new()).faults) {
+        for faults in (0..80).map(|seed| draw(seed, &cluster, &Hashes::new()).faults) {
             for second in &faults {
                 let FaultKind::Kill { node, skip: 1.., .. } = second.kind else { continue };
                 let kind = FaultKind::Kill { node, before: None, skip: 0 };

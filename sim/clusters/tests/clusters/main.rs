@@ -4,6 +4,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![expect(clippy::disallowed_methods, reason = "the programs are real, and so are their files")]
 
+mod aim;
 mod clients;
 mod verdicts;
 

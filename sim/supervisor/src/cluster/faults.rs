@@ -3,6 +3,7 @@
 //! No fault undoes anything. At each change, the conditions of all hosts are computed anew from the faults that are under way.
 //! So faults may overlap in any way, and each can be removed alone.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use sim_hardware::draw::{Dice, Draw as _};
@@ -10,7 +11,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 use super::phases::Cluster;
 use super::{DiskCall, EventKind, FaultKind};
 use crate::recording::Fault;
-use crate::tracer::{Conditions, Delay, Result};
+use crate::tracer::{Conditions, Congestion, Delay, Result};
 
 /// How long a fault waits for its call.
 const TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -18,6 +19,11 @@ const TRIGGER_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     Ahead,
+    /// It waits for its cue, and is then ahead again as a plain fault.
+    Aiming {
+        skip: u32,
+        until: Duration,
+    },
     /// It begins at such a call of this node, once `skip` more have passed.
     Armed {
         node: usize,
@@ -25,6 +31,7 @@ pub enum Stage {
         skip: u32,
     },
     Active {
+        since: Duration,
         until: Duration,
     },
     Over,
@@ -32,7 +39,7 @@ pub enum Stage {
 
 impl Cluster<'_> {
     fn kinds(&self) -> impl Iterator<Item = (&FaultKind, Stage)> {
-        self.plan.faults.iter().map(|fault| &fault.kind).zip(self.stages.iter().copied())
+        self.faults.iter().map(|fault| &fault.kind).zip(self.stages.iter().copied())
     }
 
     pub fn is_lost(&self, own: usize) -> bool {
@@ -57,11 +64,11 @@ impl Cluster<'_> {
 
     /// When a fault enters its next stage.
     fn due(&self, fault: usize) -> Option<Duration> {
-        let at = self.origin + self.plan.faults[fault].at;
+        let at = self.origin + self.faults[fault].at;
         let due = match self.stages[fault] {
             Stage::Ahead => at,
             Stage::Armed { .. } => at + TRIGGER_TIMEOUT,
-            Stage::Active { until } => until,
+            Stage::Aiming { until, .. } | Stage::Active { until, .. } => until,
             Stage::Over => return None,
         };
         Some(due.min(self.limit))
@@ -72,7 +79,11 @@ impl Cluster<'_> {
         while let Some((due, fault)) = (0..self.stages.len()).filter_map(|fault| Some((self.due(fault)?, fault))).min()
             && self.poll_time(due)
         {
-            match (self.stages[fault], &self.plan.faults[fault].kind) {
+            match (self.stages[fault], &self.faults[fault].kind) {
+                (Stage::Ahead, FaultKind::Aimed { aim, .. }) => {
+                    self.stages[fault] = Stage::Aiming { skip: aim.skip, until: due + aim.timeout };
+                }
+                (Stage::Aiming { .. }, _) => self.settle(fault, None),
                 (
                     Stage::Ahead,
                     &(Kill { node, before: Some(call), skip } | PowerLoss { node, before: Some(call), skip }),
@@ -80,10 +91,10 @@ impl Cluster<'_> {
                     self.enter(fault, Stage::Armed { node, call, skip });
                 }
                 (Stage::Ahead | Stage::Armed { .. }, _) => self.begin(fault)?,
-                (_, kind) => {
+                _ => {
                     self.record(EventKind::FaultEnded { fault });
                     self.enter(fault, Stage::Over);
-                    if let FaultKind::Loss { then: Some(action), .. } = kind {
+                    if let FaultKind::Loss { then: Some(action), .. } = &self.plan.faults[fault].kind {
                         self.actions.insert(fault, (action, self.time()));
                     }
                 }
@@ -108,8 +119,11 @@ impl Cluster<'_> {
     fn begin(&mut self, fault: usize) -> Result<()> {
         let own = &self.plan.faults[fault];
         self.record(EventKind::FaultBegan { fault });
-        self.enter(fault, Stage::Active { until: self.time().saturating_add(own.duration) });
-        match own.kind {
+        self.enter(fault, Stage::Active { since: self.time(), until: self.time().saturating_add(own.duration) });
+        if let FaultKind::Action(action) = &own.kind {
+            self.actions.insert(fault, (action, self.time()));
+        }
+        match self.faults[fault].kind {
             FaultKind::Kill { node, .. } => self.kill(node)?,
             FaultKind::Loss { node, .. } => self.power_off(node)?,
             FaultKind::PowerLoss { node, .. } => {
@@ -123,7 +137,6 @@ impl Cluster<'_> {
                 let salt = self.dice(fault, node).draw();
                 self.hosts.tracer.reset_connections(node, ppm, salt);
             }
-            FaultKind::Action(ref action) => drop(self.actions.insert(fault, (action, self.time()))),
             // The others are only conditions.
             _ => {}
         }
@@ -149,8 +162,8 @@ impl Cluster<'_> {
         for (fault, stage) in self.stages.iter().enumerate() {
             match *stage {
                 Stage::Armed { node, call, .. } => all[node].breakpoints.push(call),
-                Stage::Active { .. } => self.add_conditions(fault, &mut all),
-                Stage::Ahead | Stage::Over => {}
+                Stage::Active { since, until } => self.add_conditions(fault, since..until.min(self.limit), &mut all),
+                Stage::Ahead | Stage::Aiming { .. } | Stage::Over => {}
             }
         }
         for (host, conditions) in all.into_iter().enumerate() {
@@ -158,8 +171,8 @@ impl Cluster<'_> {
         }
     }
 
-    fn add_conditions(&self, fault: usize, all: &mut [Conditions]) {
-        match self.plan.faults[fault].kind {
+    fn add_conditions(&self, fault: usize, span: Range<Duration>, all: &mut [Conditions]) {
+        match self.faults[fault].kind {
             FaultKind::PowerLoss { node, .. } => all[node].is_off = true,
             FaultKind::Pause { node } => all[node].is_paused = true,
             FaultKind::Partition { ref cuts } => {
@@ -173,6 +186,10 @@ impl Cluster<'_> {
                 all[node].extra_latency += longest;
                 all[node].split_ppm = all[node].split_ppm.max(split_ppm);
             }
+            FaultKind::Congestion { node } => {
+                let salt = self.dice(fault, node).draw();
+                all[node].congestions.push(Congestion { senders: 0..self.plan.nodes.len(), span, salt });
+            }
             FaultKind::SlowDisk { node, ref calls, ppm, longest } => {
                 all[node].slow_calls.extend(calls.iter().map(|call| (*call, Delay { ppm, longest })));
             }
@@ -183,7 +200,11 @@ impl Cluster<'_> {
             FaultKind::Starve { node, ppm, longest } => {
                 all[node].starvation.push((self.dice(fault, node).draw(), Delay { ppm, longest }));
             }
-            FaultKind::Kill { .. } | FaultKind::Loss { .. } | FaultKind::Reset { .. } | FaultKind::Action(_) => {}
+            FaultKind::Kill { .. }
+            | FaultKind::Loss { .. }
+            | FaultKind::Reset { .. }
+            | FaultKind::Action(_)
+            | FaultKind::Aimed { .. } => {}
         }
     }
 }

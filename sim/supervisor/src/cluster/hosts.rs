@@ -27,12 +27,17 @@ pub enum Role {
     Probe(usize),
     Action { node: usize, fault: usize },
     Client(usize),
+    Maintenance(usize),
 }
 
 impl Role {
     pub fn node(self) -> Option<usize> {
         match self {
-            Self::Setup(node) | Self::Server(node) | Self::Probe(node) | Self::Action { node, .. } => Some(node),
+            Self::Setup(node)
+            | Self::Server(node)
+            | Self::Probe(node)
+            | Self::Maintenance(node)
+            | Self::Action { node, .. } => Some(node),
             Self::Client(_) => None,
         }
     }
@@ -45,6 +50,7 @@ impl Role {
             Self::Probe(node) => [2, node as u64],
             Self::Action { node, .. } => [3, node as u64],
             Self::Client(client) => [4, client as u64],
+            Self::Maintenance(node) => [5, node as u64],
         }
     }
 }
@@ -82,6 +88,7 @@ impl Plan {
             limit: self.start_limit + self.duration + self.recovery_limit,
             spin_limit: self.spin_limit,
             is_filmed: self.is_filmed,
+            has_priorities: self.has_priorities,
             stall_budget: Duration::ZERO,
             sync_time: self.sync_time,
             timer_slack: self.timer_slack,
@@ -153,9 +160,11 @@ impl<'a> Hosts<'a> {
                 let client = self.plan.client(client);
                 (client.address, &client.environment, client.input.as_bytes())
             }
-            Role::Setup(node) | Role::Server(node) | Role::Probe(node) | Role::Action { node, .. } => {
-                (self.plan.nodes[node].address, &self.plan.nodes[node].environment, &[][..])
-            }
+            Role::Setup(node)
+            | Role::Server(node)
+            | Role::Probe(node)
+            | Role::Maintenance(node)
+            | Role::Action { node, .. } => (self.plan.nodes[node].address, &self.plan.nodes[node].environment, &[][..]),
         };
         let host = self.addresses.iter().position(|own| *own == address).expect("each address has a host");
         let mut variables = self.plan.environment.clone();

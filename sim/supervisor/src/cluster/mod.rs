@@ -15,9 +15,14 @@
 //! | `phases` | leads a run through the phases above |
 //! | `services` | starts, probes and restarts the servers, and runs the actions |
 //! | `faults` | begins and ends the faults |
+//! | `aim`, `observer` | let faults wait for a cue, and find the leader |
+//! | `maintenance` | runs routine commands beside the clients |
 
+mod aim;
 mod faults;
 mod hosts;
+mod maintenance;
+mod observer;
 mod outcome;
 mod phases;
 mod plan;
@@ -25,6 +30,8 @@ mod services;
 mod setup;
 mod validate;
 
+pub use self::aim::{Aim, Cue, Target};
+pub use self::maintenance::Maintenance;
 pub use self::outcome::{Ending, Event, EventKind, Outcome};
 pub use self::phases::play;
 pub use self::plan::{Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Node, Plan, Readiness};

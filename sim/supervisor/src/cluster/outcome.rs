@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Cue, Fault};
 use crate::dependencies::Opened;
 use crate::refusal::Refusals;
 use crate::run::{Counts, Exit, Line, Printed};
@@ -24,6 +25,9 @@ pub struct Outcome {
     /// For each node, standard output and standard error of its server and its actions.
     pub logs: Vec<Vec<Line>>,
     pub events: Vec<Event>,
+    /// Those of the plan. Each aimed one that has found its node and its time is a plain fault here.
+    #[serde(default)]
+    pub faults: Vec<Fault>,
     pub counts: Counts,
     /// The programs and scripts of the machine that were executed, also by the setups.
     pub programs: BTreeSet<PathBuf>,
@@ -123,6 +127,21 @@ pub enum EventKind {
     FinalClientStarted,
     ClientExited {
         client: usize,
+        exit: Exit,
+    },
+    /// An aimed fault has found its node. It has no cue if none came in time.
+    Aimed {
+        fault: usize,
+        node: usize,
+        is_leader: bool,
+        cue: Option<Cue>,
+    },
+    MaintenanceStarted {
+        node: usize,
+        maintenance: usize,
+    },
+    MaintenanceExited {
+        node: usize,
         exit: Exit,
     },
 }

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use super::faults::Stage;
 use super::hosts::{Hosts, Role};
+use super::observer::Observer;
 use super::services::Service;
-use super::{Action, Counts, Ending, Event, EventKind, Exit, Outcome, Plan, Prepared, Printed};
+use super::{Action, Counts, Ending, Event, EventKind, Exit, Fault, Outcome, Plan, Prepared, Printed};
 use crate::error::Error;
 use crate::recording::Boot;
 use crate::sandbox;
@@ -32,7 +33,11 @@ pub struct Cluster<'a> {
     /// The time from which the faults count.
     pub origin: Duration,
     pub services: Vec<Service>,
+    /// Those of the plan, with each aimed one replaced once it has found its node.
+    pub faults: Vec<Fault>,
     pub stages: Vec<Stage>,
+    pub observer: Observer,
+    pub next_maintenance: usize,
     /// The actions that are due and have not succeeded, by their faults, each with the time of its next attempt.
     pub actions: BTreeMap<usize, (&'a Action, Duration)>,
     clients: Vec<Printed>,
@@ -59,11 +64,15 @@ pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
             origin: Duration::ZERO,
             services: plan.nodes.iter().map(|_| Service::default()).collect(),
             stages: vec![Stage::Ahead; plan.faults.len()],
+            faults: plan.faults.clone(),
+            observer: Observer::default(),
+            next_maintenance: 0,
             actions: BTreeMap::new(),
             clients: plan.all_clients().map(|_| Printed::default()).collect(),
             events: Vec::new(),
             next_round: Duration::ZERO,
         };
+        cluster.hosts.tracer.reports_activity = true;
         let ending = match cluster.run() {
             Ok(ending) => ending,
             Err(halt) => Ending::GaveUp(halt.into_ending()?.to_string()),
@@ -103,6 +112,7 @@ impl Cluster<'_> {
                 self.hosts.tracer.seed = branch.seed;
             }
             if self.phase == Phase::Faults {
+                self.start_maintenance()?;
                 self.advance_faults()?;
             }
             self.tend_services()?;
@@ -167,6 +177,7 @@ impl Cluster<'_> {
     fn run_programs(&mut self) -> tracer::Result<Option<Ending>> {
         match self.hosts.run_until(self.next_round)? {
             None => {}
+            Some(Notice::Activity(activity)) => self.observe(activity),
             Some(Notice::DiskFailed { host, call }) => self.record(EventKind::DiskFailed { node: host, call }),
             Some(Notice::Breakpoint { host, kind }) => self.trigger(host, kind)?,
             Some(Notice::Exited { job, exit }) => {
@@ -176,6 +187,7 @@ impl Cluster<'_> {
                     Role::Server(node) => return self.server_exited(node, exit),
                     Role::Probe(node) => self.probe_ended(node, exit == Exit::Code(0)),
                     Role::Action { fault, .. } => self.action_exited(fault, exit),
+                    Role::Maintenance(node) => return Ok(self.maintenance_exited(node, exit)),
                     Role::Client(client) => {
                         self.record(EventKind::ClientExited { client, exit });
                         let client = self.plan.client(client).name.clone();
@@ -196,7 +208,7 @@ impl Cluster<'_> {
         match role {
             Role::Client(client) => self.clients[client] = printed,
             Role::Probe(node) => self.services[node].last_probe = printed.merged(),
-            Role::Setup(node) | Role::Server(node) | Role::Action { node, .. } => {
+            Role::Setup(node) | Role::Server(node) | Role::Maintenance(node) | Role::Action { node, .. } => {
                 self.services[node].log.extend(printed.merged());
             }
         }
@@ -220,6 +232,7 @@ impl Cluster<'_> {
             clients: self.clients,
             logs: self.services.into_iter().map(|service| service.log).collect(),
             events: self.events,
+            faults: self.faults,
             counts: Counts { calls: tracer.film.calls, ..tracer.counts },
             opened: tracer.view.inputs(),
             programs: tracer.programs,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Aim, Maintenance};
 use crate::recording::{self, Names};
 use crate::run::DiskCall;
 
@@ -40,6 +41,15 @@ pub struct Plan {
     pub final_client: Option<Client>,
     /// In any order. They may overlap, and each can be removed alone.
     pub faults: Vec<Fault>,
+    /// In order of time.
+    #[serde(default)]
+    pub maintenance: Vec<Maintenance>,
+    /// The leader is the last node whose server has printed a line with this text. Until one has, it is the node that has
+    /// lately sent the most bytes to the others.
+    pub leader_line: Option<String>,
+    /// Whether drawn priorities choose the next thread, instead of chance alone.
+    #[serde(default)]
+    pub has_priorities: bool,
     /// From the start of the clients to the end of all faults.
     pub duration: Duration,
     /// For each setup, and from the start of the nodes to that of the faults.
@@ -77,6 +87,9 @@ impl Plan {
             clients: Vec::new(),
             final_client: None,
             faults: Vec::new(),
+            maintenance: Vec::new(),
+            leader_line: None,
+            has_priorities: false,
             duration: Duration::from_secs(10),
             start_limit: Duration::from_mins(1),
             recovery_limit: Duration::from_mins(1),
@@ -209,6 +222,11 @@ pub enum FaultKind {
     Action(Action),
     /// Reads fail with EIO, or come back short.
     FailingReads { node: usize, ppm: u32 },
+    /// What other nodes send to this one queues up. It arrives during the last eighth of the fault, from each node at another
+    /// pace. Clients still get through.
+    Congestion { node: usize },
+    /// A fault whose node or moment is decided during the run. It cannot be a loss or an action.
+    Aimed { aim: Aim, kind: Box<FaultKind> },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]

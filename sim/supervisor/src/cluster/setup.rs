@@ -46,6 +46,7 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
             seed: 0,
             limit,
             is_filmed: false,
+            has_priorities: false,
             latency: Duration::ZERO,
             sync_time: Duration::ZERO,
             ..plan.settings()
@@ -79,7 +80,9 @@ fn run(hosts: &mut Hosts<'_>, role: Role, command: &[String], limit: Duration) -
     Ok(match notice {
         Some(Notice::Exited { exit: Exit::Code(0), .. }) => None,
         Some(Notice::Exited { exit, .. }) => Some(format!("it {exit}{output}")),
-        Some(Notice::DiskFailed { .. } | Notice::Breakpoint { .. }) => unreachable!("a setup meets no faults"),
+        Some(Notice::DiskFailed { .. } | Notice::Breakpoint { .. } | Notice::Activity(_)) => {
+            unreachable!("a setup meets no faults")
+        }
         None => Some(format!("it still ran after {limit:?} of virtual time{output}")),
     })
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use sim_hardware::draw::MILLION;
 
-use super::{Action, Client, Fault, FaultKind, Node, Plan, Readiness};
+use super::{Action, Client, Fault, FaultKind, Maintenance, Node, Plan, Readiness};
 use crate::error::Error;
 use crate::tracer::MAX_DRIFT_PPM;
 
@@ -61,11 +61,15 @@ impl Plan {
         for client in self.all_clients() {
             at(format!("client {}", client.name), self.check_client(client))?;
         }
+        for maintenance in &self.maintenance {
+            at(format!("the maintenance at {:?}", maintenance.at), self.check_maintenance(maintenance))?;
+        }
         self.faults.iter().try_for_each(|fault| at(format!("the fault at {:?}", fault.at), self.check_fault(fault)))
     }
 
     fn check_settings(&self) -> Checked {
         require(!self.nodes.is_empty(), "it needs a node")?;
+        require(self.maintenance.is_sorted_by_key(|it| it.at), "its maintenance must be in order of time")?;
         let times =
             [self.duration, self.start_limit, self.recovery_limit, self.latency, self.sync_time, self.timer_slack];
         times.into_iter().chain(self.branch.map(|branch| branch.at)).try_for_each(check_time)?;
@@ -95,16 +99,36 @@ impl Plan {
         check_command(&client.command).and(check_environment(&client.environment))
     }
 
-    fn check_fault(&self, fault: &Fault) -> Checked {
-        require(fault.at < self.duration, format!("it must begin before the faults end, at {:?}", self.duration))?;
+    fn check_beginning(&self, at: Duration) -> Checked {
+        require(at < self.duration, format!("it must begin before the faults end, at {:?}", self.duration))
+    }
+
+    fn check_position(&self, node: usize) -> Checked {
         let last = self.nodes.len() - 1;
-        let exists =
-            |node: usize| require(node <= last, format!("it names node {node}, but the nodes are 0 to {last}"));
+        require(node <= last, format!("it names node {node}, but the nodes are 0 to {last}"))
+    }
+
+    fn check_maintenance(&self, Maintenance { at, node, command }: &Maintenance) -> Checked {
+        self.check_beginning(*at).and(self.check_position(*node)).and(check_command(command))
+    }
+
+    fn check_fault(&self, fault: &Fault) -> Checked {
+        self.check_beginning(fault.at).and(self.check_kind(&fault.kind))
+    }
+
+    fn check_kind(&self, kind: &FaultKind) -> Checked {
+        let exists = |node| self.check_position(node);
         let check_action = |action: &Action| exists(action.node).and(check_command(&action.command));
-        match fault.kind {
+        match *kind {
+            FaultKind::Aimed { ref aim, ref kind } => {
+                require(kind.with_swapped(0, 0).is_some(), "a loss, an action or an aimed fault cannot be aimed")?;
+                require(aim.cue.is_none() || !aim.timeout.is_zero(), "it needs a timeout to wait for its cue")?;
+                exists(aim.node).and(check_time(aim.timeout)).and(check_time(aim.delay)).and(self.check_kind(kind))
+            }
             FaultKind::Kill { node, .. }
             | FaultKind::PowerLoss { node, .. }
             | FaultKind::Pause { node }
+            | FaultKind::Congestion { node }
             | FaultKind::Loss { node, then: None } => exists(node),
             FaultKind::Loss { node, then: Some(ref action) } => {
                 require(action.node != node, "its action must run on another node than the lost one")?;

@@ -9,7 +9,7 @@ use sim_hardware::draw::{Dice, MILLION, below, chance};
 use super::calls::BEGINNING;
 use super::mirror::Mirror;
 use super::storage::StorageWatch;
-use super::{Result, Tracer, unsupported};
+use super::{Congestion, Result, Tracer, unsupported};
 use crate::recording::{Fault, Names};
 use crate::run::DiskCall;
 
@@ -33,6 +33,7 @@ pub struct Conditions {
     pub cut_from: BTreeSet<HostId>,
     pub extra_latency: Duration,
     pub split_ppm: u32,
+    pub congestions: Vec<Congestion>,
     pub slow_calls: Vec<(DiskCall, Delay)>,
     pub failing_calls: Vec<(Fault, u32)>,
     /// The tracer stops with a notice before such a call takes effect.

@@ -32,6 +32,7 @@ impl Thread {
             hardware_draws: 0,
             hints: Default::default(),
             policy: Policy::default(),
+            priority: super::Priority::default(),
             held_until: None,
             call: None,
             wait: None,

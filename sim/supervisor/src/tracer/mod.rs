@@ -13,7 +13,8 @@
 //! | `call` | one call of a stopped thread: its arguments, its way through the kernel, and its answer |
 //! | `calls` | how each kind of call is imitated |
 //! | `descriptors` | the tracer's copies of the programs' descriptors |
-//! | `schedule` | chooses the next thread, and moves the clock |
+//! | `schedule`, `priorities` | choose the next thread, and move the clock |
+//! | `activity`, `congestion` | report lines and traffic to the owner, and queue the traffic of a host |
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
 //! | `host` | the address, the clock and the faults of one machine |
 //! | `housekeeping` | hides the calls in which two builds of a client differ |
@@ -25,8 +26,10 @@
 //! | `spinning`, `stepping` | park a thread that waits in a loop, and move a thread between its calls |
 //! | `watchdog` | notices a thread that does not come back |
 
+mod activity;
 mod call;
 mod calls;
+mod congestion;
 mod descriptors;
 mod disk;
 mod fallbacks;
@@ -42,6 +45,7 @@ mod maps;
 mod mirror;
 mod network;
 mod output;
+mod priorities;
 mod schedule;
 mod signals;
 mod single;
@@ -58,9 +62,11 @@ use nix::errno::Errno;
 use nix::unistd::Pid;
 use sim_hardware::draw::{Dice, Draw as _};
 
+pub use self::activity::Activity;
 use self::call::Call;
 use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
 pub use self::calls::{Limits, treatments};
+pub use self::congestion::Congestion;
 use self::descriptors::DescriptorCache;
 use self::fallbacks::Fallbacks;
 use self::generated::GeneratedCode;
@@ -70,6 +76,7 @@ pub use self::mirror::Mirror;
 use self::network::Network;
 pub use self::output::Keep;
 use self::output::Output;
+use self::priorities::Priority;
 use self::schedule::{Schedule, Until, Wait};
 pub use self::single::{DOWNTIME, trace};
 use self::spinning::{Hints, Spinner};
@@ -97,6 +104,7 @@ pub struct Settings {
     pub is_filmed: bool,
     /// How long the seed may stall writes and syncs in all, without any fault.
     pub stall_budget: Duration,
+    pub has_priorities: bool,
     pub sync_time: Duration,
     pub timer_slack: Duration,
     pub latency: Duration,
@@ -109,6 +117,8 @@ pub struct Tracer {
     pub film: Film,
     pub counts: Counts,
     pub fallbacks: Fallbacks,
+    /// Whether the owner gets [`Notice::Activity`].
+    pub reports_activity: bool,
     /// Those that were executed.
     pub programs: BTreeSet<PathBuf>,
     pub view: View,
@@ -146,6 +156,7 @@ pub enum Stop {
 }
 
 pub enum Notice {
+    Activity(Activity),
     /// The first process of a job has ended.
     Exited {
         job: JobId,
@@ -192,6 +203,7 @@ struct Thread {
     hardware_draws: u64,
     hints: Hints,
     policy: Policy,
+    priority: Priority,
     /// It does not get the processor before this time, whatever it waits for.
     held_until: Option<Duration>,
     /// The call before which it stands. `None` if it is new, spins, or has just started another one.
@@ -281,6 +293,7 @@ impl Tracer {
             film: Film::new(settings.is_filmed),
             counts: Counts::default(),
             fallbacks: Fallbacks::default(),
+            reports_activity: false,
             programs: BTreeSet::new(),
             view,
             limit: settings.limit,
@@ -292,7 +305,7 @@ impl Tracer {
             threads: BTreeMap::new(),
             processes: BTreeMap::new(),
             notices: VecDeque::new(),
-            schedule: Schedule::new(settings.seed, settings.stall_budget),
+            schedule: Schedule::new(settings),
             timers: Timers::default(),
             spin_time: Duration::ZERO,
             sockets: Sockets::default(),

@@ -271,7 +271,12 @@ impl Tracer {
     pub(super) fn latency(&self, route: [HostId; 2], dice: &mut Dice) -> Duration {
         let half = self.network.latency / 2;
         let [own, other] = route.map(|host| self.hosts[host].conditions.extra_latency);
-        if route[0] == route[1] { Duration::ZERO } else { half + up_to(half + own + other, dice) }
+        if route[0] == route[1] {
+            return Duration::ZERO;
+        }
+        let queues = self.hosts[route[1]].conditions.congestions.iter();
+        let arrival = queues.filter_map(|queue| queue.arrival(route[0], self.time)).max().unwrap_or_default();
+        arrival.saturating_sub(self.time).max(half + up_to(half + own + other, dice))
     }
 
     pub(super) fn split_ppm(&self, route: [HostId; 2]) -> u32 {
@@ -462,6 +467,7 @@ impl Tracer {
         };
         if !self.is_within_host(id) {
             self.counts.bytes += count as u64;
+            self.report_delivery(self.route(id), sent.unwrap_or(0));
         }
         let end = &mut self.network.ends[id.0];
         let was_full = end.queued >= WINDOW;

@@ -25,6 +25,8 @@ pub enum Keep {
 #[derive(Default)]
 struct Lines {
     whole: Vec<Line>,
+    /// How many of these are no longer new.
+    taken: usize,
     unfinished: Vec<u8>,
 }
 
@@ -94,6 +96,16 @@ impl Output {
             Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error),
             _ => Ok((number == 0).then_some(bytes)),
         }
+    }
+
+    /// Those that were finished since the last call.
+    pub fn take_new_lines(&mut self) -> Vec<String> {
+        let mut new = Vec::new();
+        for lines in &mut self.lines {
+            new.extend(lines.whole[lines.taken..].iter().map(|line| line.text.clone()));
+            lines.taken = lines.whole.len();
+        }
+        new
     }
 
     pub fn into_lines(self, time: Duration) -> Printed {

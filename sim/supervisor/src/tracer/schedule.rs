@@ -2,6 +2,7 @@
 //!
 //! A thread keeps running until it is parked, or until the seed takes the processor away. If no thread can run, the clock jumps
 //! to the next deadline. Each seed also has a *temper*: how often threads switch, and whether the disk stalls.
+//! A run with [priorities](super::priorities) chooses by these instead, before each turn.
 
 use std::collections::BTreeSet;
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -15,7 +16,7 @@ use syscalls::Sysno;
 
 use super::call::Call;
 use super::calls::Futex;
-use super::{Result, Thread, Topic, Tracer};
+use super::{Result, Settings, Thread, Topic, Tracer};
 use crate::error::Context;
 use crate::kernel::Tracee;
 
@@ -50,16 +51,17 @@ pub struct Schedule {
     /// Whether no descriptor can have become ready since the tracer last asked.
     pub is_quiet: bool,
     has_yielded: bool,
-    switch_ppm: u32,
+    /// `None` if priorities decide.
+    switch_ppm: Option<u32>,
     stall_ppm: u32,
-    /// How long the disk may still stall. Without a bound, stalls alone could use up the time of a run.
+    /// How long the disk and threads may still stall. Without a bound, stalls alone could use up the time of a run.
     stall_budget: Duration,
     /// How many calls in a row have only read the clock or yielded.
     idle_calls: u32,
 }
 
 impl Schedule {
-    pub fn new(seed: u64, stall_budget: Duration) -> Self {
+    pub fn new(&Settings { seed, stall_budget, has_priorities, .. }: &Settings) -> Self {
         let mut dice = Dice::of([seed, Topic::Temper as u64, 0, 0]);
         let switch_ppm = [10_000, 50_000, 300_000][below(&mut dice, 3) as usize];
         let stall_ppm = [0, 20_000, 250_000][below(&mut dice, 3) as usize];
@@ -69,11 +71,18 @@ impl Schedule {
             signalled: BTreeSet::new(),
             is_quiet: false,
             has_yielded: false,
-            switch_ppm,
+            switch_ppm: (!has_priorities).then_some(switch_ppm),
             stall_ppm,
             stall_budget,
             idle_calls: 0,
         }
+    }
+
+    /// Returns whether the run can afford a stall of this length.
+    pub fn spend(&mut self, stall: Duration) -> bool {
+        let Some(rest) = self.stall_budget.checked_sub(stall) else { return false };
+        self.stall_budget = rest;
+        true
     }
 
     /// Notes an attempt, and returns the virtual time that it takes.
@@ -114,6 +123,9 @@ impl Tracer {
         let last = self.schedule.last.filter(|last| self.threads.contains_key(last));
         if let Some(last) = last {
             self.schedule.dice = self.dice(Topic::Switch, last);
+            if self.schedule.switch_ppm.is_none() {
+                self.drop_at_change_point(last, self.schedule.has_yielded);
+            }
         }
         while self.time < deadline {
             self.fire_timers()?;
@@ -123,7 +135,7 @@ impl Tracer {
             let Schedule { has_yielded, switch_ppm, .. } = self.schedule;
             let goes_on =
                 last.is_some_and(|last| matches!(self.threads[&last], Thread { wait: None, held_until: None, .. }));
-            if goes_on && !has_yielded && !chance(&mut self.schedule.dice, switch_ppm) {
+            if goes_on && !has_yielded && switch_ppm.is_some_and(|ppm| !chance(&mut self.schedule.dice, ppm)) {
                 return Ok(last);
             }
             let was_quiet = std::mem::replace(&mut self.schedule.is_quiet, true);
@@ -142,9 +154,13 @@ impl Tracer {
                     _ => {}
                 }
             }
-            if let Some(tracee) = ready.get(below(&mut self.schedule.dice, ready.len() as u64) as usize) {
-                self.schedule.last = Some(*tracee);
-                return Ok(self.schedule.last);
+            let chosen = match switch_ppm {
+                Some(_) => ready.get(below(&mut self.schedule.dice, ready.len() as u64) as usize).copied(),
+                None => self.choose_by_priority(&ready),
+            };
+            if chosen.is_some() {
+                self.schedule.last = chosen;
+                return Ok(chosen);
             }
             let Some(next) = [next, self.timers.next(&self.hosts), self.network.next()].into_iter().flatten().min()
             else {
@@ -224,7 +240,6 @@ impl Tracer {
         let stalls =
             !call.has_waited && !self.schedule.stall_budget.is_zero() && chance(&mut dice, self.schedule.stall_ppm);
         let time = stalls.then(|| Duration::from_micros(below(&mut dice, 20_000)))?;
-        self.schedule.stall_budget = self.schedule.stall_budget.checked_sub(time)?;
-        Some(Wait { until: Until::Stalled, deadline: Some(self.now() + time) })
+        self.schedule.spend(time).then(|| Wait { until: Until::Stalled, deadline: Some(self.now() + time) })
     }
 }

@@ -22,6 +22,7 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
         limit: run.boot.time + run.limit,
         spin_limit: run.surroundings.spin_limit,
         is_filmed: run.is_filmed,
+        has_priorities: super::priorities::are_drawn(run.seed),
         stall_budget: Duration::from_secs(30),
         sync_time: Duration::from_millis(1),
         timer_slack: super::TIMER_SLACK,
@@ -71,7 +72,7 @@ impl Tracer {
         loop {
             return Ok(match self.run_until(self.limit)? {
                 Stop::Notice(Notice::Exited { exit, .. }) => exit.into(),
-                Stop::Notice(Notice::DiskFailed { .. } | Notice::Breakpoint { .. }) => continue,
+                Stop::Notice(Notice::DiskFailed { .. } | Notice::Breakpoint { .. } | Notice::Activity(_)) => continue,
                 Stop::Deadline if let Some(tracee) = self.spinners.keys().next() => {
                     return Err(super::watchdog::spins(*tracee));
                 }

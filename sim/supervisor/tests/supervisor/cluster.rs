@@ -14,15 +14,15 @@ const ALWAYS: u32 = 1_000_000;
 const KILL: FaultKind = FaultKind::Kill { node: 0, before: None, skip: 0 };
 const POWER_LOSS: FaultKind = FaultKind::PowerLoss { node: 0, before: None, skip: 0 };
 
-fn python(function: &str) -> CommandLine {
+pub fn python(function: &str) -> CommandLine {
     ["/usr/bin/python3", "-SI", "node.py", function].map(String::from).into()
 }
 
-fn shell(script: &str) -> CommandLine {
+pub fn shell(script: &str) -> CommandLine {
     ["sh", "-ec", script].map(String::from).into()
 }
 
-fn node(number: u8, start: CommandLine) -> Node {
+pub fn node(number: u8, start: CommandLine) -> Node {
     let data = format!("/run/data/{number}");
     let mut node =
         Node::new(format!("n{number}"), [127, 0, 1, number].into(), (&data).into(), start, Readiness::Port(7));
@@ -39,7 +39,7 @@ fn fault(from: f64, to: f64, kind: FaultKind) -> Fault {
 }
 
 /// The fault lasts from second 1 to second 3 of 4.
-fn plan(server: &str, user: Option<&str>, kind: FaultKind) -> Plan {
+pub fn plan(server: &str, user: Option<&str>, kind: FaultKind) -> Plan {
     let mut plan =
         Plan::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs").into(), vec![node(1, python(server))]);
     plan.clients.extend(user.map(python).map(client));
@@ -49,19 +49,19 @@ fn plan(server: &str, user: Option<&str>, kind: FaultKind) -> Plan {
 }
 
 #[track_caller]
-fn run(code: i32, plans: &[&Plan]) -> String {
+pub fn run(code: i32, plans: &[&Plan]) -> String {
     let place = Place(tempfile::tempdir().unwrap());
     let plans: String = plans.iter().map(|plan| serde_json::to_string(plan).unwrap()).collect();
     std::fs::write(place.path("plans"), plans).unwrap();
     place.run(code, "sim play <plans")
 }
 
-fn outcome(plan: &Plan) -> Outcome {
+pub fn outcome(plan: &Plan) -> Outcome {
     serde_json::from_str(&run(0, &[plan])).unwrap()
 }
 
 #[track_caller]
-fn play(plan: &Plan) -> Outcome {
+pub fn play(plan: &Plan) -> Outcome {
     let outcome = outcome(plan);
     assert_eq!(outcome.ending, Ending::Completed, "{outcome:#?}");
     outcome
@@ -85,7 +85,7 @@ fn texts<'a>(lines: &'a [Line], prefix: &str) -> Vec<&'a str> {
 }
 
 /// Each line after its whole second.
-fn timed(outcome: &Outcome, lines: &[Line]) -> Vec<String> {
+pub fn timed(outcome: &Outcome, lines: &[Line]) -> Vec<String> {
     lines.iter().map(|line| format!("{} {}", seconds(outcome, line.time) as u64, line.text)).collect()
 }
 
@@ -94,7 +94,7 @@ fn seen(user: &str, kind: FaultKind) -> Vec<String> {
     timed(&outcome, &outcome.clients[0].output)
 }
 
-fn count(outcome: &Outcome, kind: &EventKind) -> usize {
+pub fn count(outcome: &Outcome, kind: &EventKind) -> usize {
     outcome.events.iter().filter(|event| event.kind == *kind).count()
 }
 

@@ -185,6 +185,7 @@ impl Tracer {
             (Content::Datagram(bytes), Some(real)) => {
                 if sender != host {
                     self.counts.bytes += bytes.len() as u64;
+                    self.report_delivery([sender, host], bytes.len());
                 }
                 Ok(inject(&udp_packet([from, real], &bytes), real).doing("deliver a datagram")?)
             }

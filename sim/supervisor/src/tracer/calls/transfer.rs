@@ -298,6 +298,7 @@ impl Tracer {
             self.deliver_within_host(end)?;
         }
         let printed = self.job(call.tracee).output.drain(&status, time).doing("pass the output on")?;
+        self.report_lines(call.tracee);
         if let (Some(printed), Some(mirror)) = (printed, self.mirror()) {
             mirror.print(&printed)?;
         }
