@@ -12,9 +12,9 @@ use syscalls::Sysno;
 use super::{Call, HostId, JobId, Tracer, failure};
 use crate::refusal::{Refusal, Refusals};
 
-/// Libraries probe these by themselves, and have another way. For `socket` that is IPv6, and for `futex` priority inheritance.
+/// Libraries probe these by themselves, and have another way. For `socket` that is IPv6.
 const ROUTINE: [Sysno; 6] =
-    [Sysno::clone3, Sysno::fchmodat2, Sysno::futex, Sysno::get_mempolicy, Sysno::pkey_alloc, Sysno::socket];
+    [Sysno::clone3, Sysno::fchmodat2, Sysno::mseal, Sysno::get_mempolicy, Sysno::pkey_alloc, Sysno::socket];
 
 /// How many bytes of a message are searched for a complaint.
 const SEARCHED: usize = 1024;
