@@ -85,7 +85,12 @@ fn hook_panics() {
 
 /// Plays one scenario twice. If the two runs differ, the verdict is [`Verdict::Determinism`].
 pub fn twice<R>(play: impl Fn() -> Report<R>) -> Report<R> {
-    let (first, mut report) = (play().without_remarks(), play());
+    let first = play();
+    // A system that has compared two runs by itself can tell more about their difference.
+    if matches!(first.outcome, Verdict::Determinism(_)) {
+        return first;
+    }
+    let (first, mut report) = (first.without_remarks(), play());
     if let Some(message) = difference(&first, &report) {
         // Digests are compared only at the end, so the first different event is unknown. It is no later than the end of
         // the shorter run.

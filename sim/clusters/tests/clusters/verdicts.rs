@@ -81,6 +81,6 @@ fn an_exit_needs_a_cause() {
 #[ignore = "needs Perl, user namespaces and ptrace"]
 fn a_run_that_gives_up_and_differs_tells_both() {
     let place = ending_with("readlink /proc/self/fd/1; perl -e 'chroot q(.)'", "");
-    let text = place.run(4, &format!("{RUN} none"));
+    let text = place.run(4, &format!("{RUN} none --twice"));
     assert!(text.contains("the system call chroot") && text.contains("then the runs differ"), "{text}");
 }
