@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use sim_clients::{Judge, Promise};
-use sim_supervisor::cluster::Names;
+use sim_supervisor::cluster::{Names, ZeroTails};
 
 use crate::faults::Kind;
 
@@ -41,6 +41,8 @@ pub(crate) struct Cluster {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cues: Vec<String>,
     pub names: Names,
+    #[serde(default = "ZeroTails::of_old_traces")]
+    pub zero_tails: ZeroTails,
     pub duration_us: u64,
     /// For the start, and for the recovery.
     pub patience_us: u64,

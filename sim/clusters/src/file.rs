@@ -11,15 +11,26 @@ use scenarios::file::quoted;
 use scenarios::file::table::{self, Flaw, Item, Table};
 use sim_clients::{Judge, Options};
 
-use sim_supervisor::cluster::Names;
+use sim_supervisor::cluster::{Names, ZeroTails};
 
 use crate::cluster::{Client, Cluster, DURATIONS_US, Failover, MAX_CLIENTS, MAX_NODES, Node, Ready};
 use crate::faults::{Kind, NAMES};
 use crate::plan;
 
 const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
-const OPTIONAL: [&str; 10] =
-    ["install", "path", "environment", "duration", "patience", "faults", "names", "failover", "leader", "cues"];
+const OPTIONAL: [&str; 11] = [
+    "install",
+    "path",
+    "environment",
+    "duration",
+    "patience",
+    "faults",
+    "names",
+    "zero_tails",
+    "failover",
+    "leader",
+    "cues",
+];
 
 /// The keys of the two kinds of clients.
 const OF_BUILT_IN: [&str; 12] = [
@@ -61,6 +72,7 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
             leader: top.get("leader", part_of_line)?,
             cues: top.get("cues", |item| item.list().into_iter().map(part_of_line).collect())?.unwrap_or_default(),
             names: top.get("names", names)?.unwrap_or(Names::Ordered),
+            zero_tails: top.get("zero_tails", zero_tails)?.unwrap_or(ZeroTails::On),
             duration_us: top.get("duration", |item| item.duration(DURATIONS_US))?.unwrap_or(5_000_000),
             patience_us: top.get("patience", |item| item.duration(DURATIONS_US))?.unwrap_or(60_000_000),
             promise: word(promise)?,
@@ -111,6 +123,11 @@ fn word<T: FromStr<Err = String>>(item: Item<'_>) -> Result<T, Flaw> {
 
 fn names(item: Item<'_>) -> Result<Names, Flaw> {
     clap::ValueEnum::from_str(item.text()?, false).map_err(|_| item.needs("\"ordered\" or \"strict\""))
+}
+
+fn zero_tails(item: Item<'_>) -> Result<ZeroTails, Flaw> {
+    let word = item.text().ok().and_then(|word| clap::ValueEnum::from_str(word, false).ok());
+    word.ok_or_else(|| item.needs("\"on\" or \"off\""))
 }
 
 fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {

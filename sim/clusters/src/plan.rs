@@ -39,6 +39,7 @@ pub(crate) fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
     plan.search.clone_from(&paths.search);
     plan.programs = cluster.programs.iter().filter(|name| !name.contains('/')).cloned().collect();
     plan.names = cluster.names;
+    plan.zero_tails = cluster.zero_tails;
     plan.start_limit = Duration::from_micros(cluster.patience_us);
     plan.recovery_limit = plan.start_limit;
     plan

@@ -18,7 +18,7 @@ use super::system::{Answer, Crash};
 use super::{LIMIT, Verdict, indented, print, resolve};
 use crate::crash::{Check, Fate, Finding, Kind, Plan, Report, Search, Stop};
 use crate::error::{Context, Error};
-use crate::recording::{Fault, Names};
+use crate::recording::{Fault, Model, Names, ZeroTails};
 use crate::run::Run;
 
 const AFTER_HELP: &str = "The program prints a line for each write that it has acknowledged. The check reads these lines from \
@@ -68,6 +68,10 @@ pub(super) struct Options {
     /// When creations, renames and removals become durable
     #[arg(long, value_name = "MODEL", default_value = "ordered")]
     names: Names,
+    /// Whether the length of an append can survive without its data
+    #[arg(long, value_name = "SWITCH", default_value = "on")]
+    #[serde(default = "ZeroTails::of_old_traces")]
+    zero_tails: ZeroTails,
     /// Let the disk fail before the power does: disk, disk-errors (read, write, sync), dropped-pages (drop), full-disk (full)
     #[arg(long, value_delimiter = ',', value_parser = faults)]
     faults: Vec<Faults>,
@@ -146,7 +150,7 @@ impl Options {
             may_go_on: job.program.duration.is_some(),
             check: Check { run: Run { command: &shell, limit: LIMIT, ..run }, data },
             images: self.images.into(),
-            names: self.names,
+            model: Model { names: self.names, zero_tails: self.zero_tails },
             faults: &faults,
             after_lines: self.after_lines,
             allowed: &self.allow,

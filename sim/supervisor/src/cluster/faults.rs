@@ -10,7 +10,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 use super::phases::Cluster;
 use super::{DiskCall, EventKind, FaultKind};
-use crate::recording::Fault;
+use crate::recording::{Fault, Model};
 use crate::tracer::{Conditions, Congestion, Delay, Result};
 
 /// How long a fault waits for its call.
@@ -129,7 +129,8 @@ impl Cluster<'_> {
             FaultKind::PowerLoss { node, .. } => {
                 self.power_off(node)?;
                 let mut dice = self.dice(fault, node);
-                let changes = self.hosts.tracer.lose_unsynced(node, self.plan.names, &mut dice)?;
+                let model = Model { names: self.plan.names, zero_tails: self.plan.zero_tails };
+                let changes = self.hosts.tracer.lose_unsynced(node, model, &mut dice)?;
                 self.record(EventKind::Destroyed { node, changes });
                 self.hosts.reboot(node)?;
             }

@@ -36,7 +36,7 @@ pub use self::outcome::{Ending, Event, EventKind, Outcome};
 pub use self::phases::play;
 pub use self::plan::{Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Node, Plan, Readiness};
 pub use self::setup::{Prepared, prepare};
-pub use crate::recording::Names;
+pub use crate::recording::{Names, ZeroTails};
 pub use crate::refusal::Refusals;
 pub use crate::run::{Counts, DiskCall, Exit, Line, Printed};
 pub use crate::tracer::{OutsideFile, Storage};

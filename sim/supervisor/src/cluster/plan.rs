@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Aim, Maintenance};
-use crate::recording::{self, Names};
+use crate::recording::{self, Names, ZeroTails};
 use crate::run::DiskCall;
 
 /// A program and its arguments. No shell reads them.
@@ -63,6 +63,8 @@ pub struct Plan {
     /// Each sleep on a node takes so much longer. Timeouts of other calls are exact.
     pub timer_slack: Duration,
     pub names: Names,
+    #[serde(default = "ZeroTails::of_old_traces")]
+    pub zero_tails: ZeroTails,
     /// The CPU time after which a thread without a system call ends the run.
     pub spin_limit: Duration,
     /// Whether the outcome gets a line for each call.
@@ -97,6 +99,7 @@ impl Plan {
             sync_time: Duration::from_millis(1),
             timer_slack: crate::tracer::TIMER_SLACK,
             names: Names::Ordered,
+            zero_tails: ZeroTails::On,
             spin_limit: Duration::from_secs(10),
             is_filmed: false,
         }

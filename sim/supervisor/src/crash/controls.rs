@@ -28,7 +28,7 @@ impl Search<'_> {
                  with the lines on its standard input, or pass --allow lost",
             ));
         }
-        let unchanged = Disk::at(recording, self.plan.names, self.earliest(recording)).image(&Pieces::new());
+        let unchanged = Disk::at(recording, self.plan.model, self.earliest(recording)).image(&Pieces::new());
         if self.rejects(recording, &unchanged, &lines)? {
             return Ok(None);
         }

@@ -23,7 +23,7 @@ pub use self::check::{Check, Kind};
 use self::explain::Explanation;
 pub use self::explain::Fate;
 use crate::error::Error;
-use crate::recording::{Change, Disk, Fault, Names, Pieces, Recording};
+use crate::recording::{Change, Disk, Fault, Model, Names, Pieces, Recording};
 use crate::refusal::Refusals;
 use crate::run::{Data, Ending, Injection, Outcome, Run};
 use crate::sandbox;
@@ -53,7 +53,7 @@ pub struct Plan<'a> {
     pub may_go_on: bool,
     pub check: Check<'a>,
     pub images: u64,
-    pub names: Names,
+    pub model: Model,
     pub faults: &'a [Fault],
     /// The power stays on until so many lines are printed.
     pub after_lines: usize,
@@ -264,7 +264,7 @@ impl<'a> Search<'a> {
         } else if lines.len() > 1 && recording.acknowledged(last_change).next().is_none() {
             self.warn("all lines come after the last write: does the program flush its standard output?");
         }
-        let whole = Disk::at(recording, self.plan.names, end).image(&Pieces::new());
+        let whole = Disk::at(recording, self.plan.model, end).image(&Pieces::new());
         let mut outcome = self.plan.check.play(recording.next_boot, &whole, &lines.concat(), false)?;
         if let Some(Failure { output, .. }) = Failure::of(&outcome) {
             outcome.refusals.0.extend(refusals.0.iter().cloned());
@@ -278,22 +278,45 @@ impl<'a> Search<'a> {
     fn explore(&mut self, recording: &Recording, count: usize) -> Result<(), Stop> {
         let dice = &mut Dice::of([self.run.0.seed, 0, 0, 0]);
         let earliest = self.earliest(recording).max(draw::first_fault(recording).map_or(0, |event| event + 1));
-        let mut disk = Disk::at(recording, self.plan.names, 0);
+        let mut disk = Disk::at(recording, self.plan.model, 0);
         for moment in draw::moments(recording, earliest, count, dice) {
             disk.advance(moment);
             let loss = Loss { disk: &disk, lost: &disk.draw_lost(dice) };
             let lines = recording.acknowledged(moment).collect::<Vec<_>>().concat();
             if let Some(recovery) = self.try_image(loss, None, &lines)? {
                 for moment in draw::moments(&recovery, recovery.start + 1, IMAGES_OF_RECOVERY, dice) {
-                    let disk = Disk::at(&recovery, self.plan.names, moment);
+                    let disk = Disk::at(&recovery, self.plan.model, moment);
                     self.try_image(Loss { disk: &disk, lost: &disk.draw_lost(dice) }, Some(loss), &lines)?;
                 }
+                self.try_failing_read(loss, &recovery, &lines, dice)?;
             }
             if self.is_done() {
                 break;
             }
         }
         Ok(())
+    }
+
+    /// Lets a read of a recovery fail. That recovery may end in any way, but must leave files that pass the next check.
+    fn try_failing_read(
+        &mut self,
+        loss: Loss<'_>,
+        recovery: &Recording,
+        lines: &[u8],
+        dice: &mut Dice,
+    ) -> Result<(), Stop> {
+        if !self.plan.faults.contains(&Fault::Read) || self.is_done() {
+            return Ok(());
+        }
+        let Some(injection) = draw::failing_read(recovery, 0, dice) else { return Ok(()) };
+        let (check, contents) = (&self.plan.check, &loss.disk.image(loss.lost));
+        let data = Some(Data { path: check.data, contents, is_recorded: true, injection: Some(injection) });
+        let outcome = sandbox::play(&Run { boot: loss.disk.recording().next_boot, input: lines, data, ..check.run })?;
+        self.report.count(&outcome);
+        let Some(recording) = outcome.recording.filter(|_| !outcome.ending.is_undecided()) else { return Ok(()) };
+        self.met.push(Fault::Read);
+        let disk = Disk::at(&recording, self.plan.model, recording.events.len());
+        self.try_image(Loss { disk: &disk, lost: &Pieces::new() }, Some(loss), lines).map(drop)
     }
 
     /// Checks an image, unless it is known. For some of those that pass, returns what the check has done to them.
@@ -362,7 +385,8 @@ impl<'a> Search<'a> {
         let image = last.disk.image(last.lost);
         let is_confirmed = smallest.is_some() || self.plan.check.judge(boot, &image, lines)?.is_some();
         let Failure { kind, symptom, output } = smallest.unwrap_or_else(|| failure.clone());
-        let ordered = |Loss { disk, lost }| Disk::at(disk.recording(), Names::Ordered, disk.moment()).image(lost);
+        let model = Model { names: Names::Ordered, ..self.plan.model };
+        let ordered = |Loss { disk, lost }| Disk::at(disk.recording(), model, disk.moment()).image(lost);
         let is_ordered = earlier.is_none_or(|first| ordered(first) == first.disk.image(first.lost))
             && (ordered(last) == image || same(&ordered(last))?.is_some());
         let mut power_losses = Vec::from_iter(earlier.map(Explanation::brief));

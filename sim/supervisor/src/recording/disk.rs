@@ -31,6 +31,30 @@ pub enum Names {
     Strict,
 }
 
+/// Whether the length of an append can survive without its last sectors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum ZeroTails {
+    /// A file can end with zeros in place of appended data, as on ext4 with data=writeback
+    On,
+    /// A file grows only together with its last sector
+    Off,
+}
+
+impl ZeroTails {
+    /// For a stored run that does not name this setting, because it is older.
+    pub fn of_old_traces() -> Self {
+        Self::Off
+    }
+}
+
+/// What the file system promises beyond its syncs.
+#[derive(Clone, Copy)]
+pub struct Model {
+    pub names: Names,
+    pub zero_tails: ZeroTails,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Piece {
     pub event: usize,
@@ -62,7 +86,7 @@ impl fmt::Display for Damage {
 
 pub struct Disk<'r> {
     recording: &'r Recording,
-    model: Names,
+    model: Model,
     /// How many events have happened.
     moment: usize,
     files: BTreeMap<Inode, File>,
@@ -81,7 +105,7 @@ fn apply(names: &mut BTreeMap<Slot, Node>, changes: &[(Slot, Option<Node>)]) {
 }
 
 impl<'r> Disk<'r> {
-    pub fn at(recording: &'r Recording, model: Names, moment: usize) -> Self {
+    pub fn at(recording: &'r Recording, model: Model, moment: usize) -> Self {
         let (files, durable_names, unsynced_names) = Default::default();
         let mut disk = Self { recording, model, moment: 0, files, durable_names, unsynced_names };
         disk.advance(moment);
@@ -103,7 +127,7 @@ impl<'r> Disk<'r> {
             match events[event].change {
                 Change::Names(_) => self.unsynced_names.push(event),
                 Change::Write { file, offset, ref data, .. } => {
-                    self.files.entry(file).or_default().write(event, offset, data)
+                    self.files.entry(file).or_default().write(event, offset, data, self.model.zero_tails);
                 }
                 Change::SetLen { file, len } => self.files.entry(file).or_default().set_len(event, len),
                 Change::Sync { inode, ref range, began } => {
@@ -133,7 +157,7 @@ impl<'r> Disk<'r> {
         let (mut surviving, mut used) = (BTreeSet::new(), BTreeSet::new());
         for &event in self.unsynced_names.iter().rev() {
             let slots = self.names_of(event).iter().map(|(slot, _)| slot);
-            let is_needed = match self.model {
+            let is_needed = match self.model.names {
                 Names::Ordered => !surviving.is_empty(),
                 Names::Strict => slots.clone().any(|slot| used.contains(slot)),
             };
@@ -146,7 +170,7 @@ impl<'r> Disk<'r> {
     }
 
     fn sync_names(&mut self, synced: Option<Inode>, began: usize) {
-        let only = synced.filter(|_| self.model == Names::Strict);
+        let only = synced.filter(|_| self.model.names == Names::Strict);
         let saved = self.surviving_names(|event| {
             event < began
                 && only.is_none_or(|only| self.names_of(event).iter().any(|((directory, _), _)| *directory == only))
@@ -310,10 +334,10 @@ mod tests {
     }
 
     /// All images at the end. Each has `name=sectors` for its files, with `0` for a sector of zeros.
-    fn images(model: Names, changes: &[Change]) -> Vec<String> {
+    fn images(names: Names, changes: &[Change]) -> Vec<String> {
         let events = changes.iter().map(|change| Event { call: 0, subject: String::new(), change: change.clone() });
         let recording = Recording { root: ROOT, events: events.collect(), ..Recording::default() };
-        let disk = Disk::at(&recording, model, changes.len());
+        let disk = Disk::at(&recording, Model { names, zero_tails: ZeroTails::On }, changes.len());
         let images = (0..1_u32 << disk.unsynced().len()).map(|mask| {
             let lost = disk.unsynced().into_iter().zip(0..).filter(|(_, bit)| mask >> bit & 1 == 1);
             let files = disk.image(&lost.map(|(piece, _)| piece).collect()).0.into_iter().map(|(path, entry)| {

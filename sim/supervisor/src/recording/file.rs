@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use sim_hardware::disk::SECTOR;
 
-use super::{Piece, Pieces};
+use super::{Piece, Pieces, ZeroTails};
 use crate::contents::Contents;
 
 #[derive(Default)]
@@ -46,9 +46,9 @@ fn whole_sectors(bytes: &Range<usize>) -> Range<usize> {
 }
 
 impl File {
-    pub fn write(&mut self, event: usize, offset: usize, data: &[u8]) {
+    pub fn write(&mut self, event: usize, offset: usize, data: &[u8], zero_tails: ZeroTails) {
         let end = offset + data.len();
-        if end > self.cache.len {
+        if end > self.cache.len && zero_tails == ZeroTails::On {
             self.unsynced.push((event, Update::Append { len: end }));
         }
         self.cache.write(offset, data);

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::disk::{Damage, Disk, Names, Piece, Pieces};
+pub use self::disk::{Damage, Disk, Model, Names, Piece, Pieces, ZeroTails};
 use crate::kernel::attributes::Attributes;
 use crate::tree::ATTRIBUTES;
 

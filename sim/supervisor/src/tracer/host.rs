@@ -10,7 +10,7 @@ use super::calls::BEGINNING;
 use super::mirror::Mirror;
 use super::storage::StorageWatch;
 use super::{Congestion, Result, Tracer, unsupported};
-use crate::recording::{Fault, Names};
+use crate::recording::{Fault, Model};
 use crate::run::DiskCall;
 
 /// The position of a host among those of the run.
@@ -142,11 +142,11 @@ impl Tracer {
     }
 
     /// Replaces the files of a host with what a power loss leaves of them. Returns what it has taken, in words.
-    pub fn lose_unsynced(&mut self, id: HostId, names: Names, dice: &mut Dice) -> Result<Vec<String>> {
+    pub fn lose_unsynced(&mut self, id: HostId, model: Model, dice: &mut Dice) -> Result<Vec<String>> {
         assert!(self.threads.values().all(|thread| thread.host != id), "nothing runs on a host without power");
         self.hosts[id].storage.lose_power();
         self.check_mirror(id)?;
-        Ok(self.hosts[id].mirror.as_mut().expect("a node has a disk").lose_power(names, dice)?)
+        Ok(self.hosts[id].mirror.as_mut().expect("a node has a disk").lose_power(model, dice)?)
     }
 
     pub(super) fn check_mirror(&mut self, id: HostId) -> Result<()> {

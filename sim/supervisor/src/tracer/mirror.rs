@@ -15,7 +15,9 @@ use sim_hardware::draw::Dice;
 use crate::contents::Contents;
 use crate::error::{Context, Error};
 use crate::kernel::attributes::{self, Attributes};
-use crate::recording::{Boot, Change, Disk, Event, Fault, Inode, Names, Node, Recording, Slot, WHOLE_FILE};
+use crate::recording::{
+    Boot, Change, Disk, Event, Fault, Inode, Model, Names, Node, Recording, Slot, WHOLE_FILE, ZeroTails,
+};
 use crate::run::Injection;
 use crate::tree::{self, ATTRIBUTES, Tree};
 
@@ -210,8 +212,8 @@ impl Mirror {
     }
 
     /// Replaces the directory with an image of its recording, and begins a new one. Returns what is lost, in words.
-    pub fn lose_power(&mut self, names: Names, dice: &mut Dice) -> Result<Vec<String>, Error> {
-        let disk = Disk::at(&self.recording, names, self.recording.events.len());
+    pub fn lose_power(&mut self, model: Model, dice: &mut Dice) -> Result<Vec<String>, Error> {
+        let disk = Disk::at(&self.recording, model, self.recording.events.len());
         let lost = disk.draw_lost(dice);
         let destroyed = disk.describe(&lost);
         for (path, metadata) in tree::walk(&self.path).doing("list the data directory")?.iter().rev() {
@@ -266,7 +268,8 @@ impl Mirror {
     /// A path for which the directory has something else than the recording.
     pub fn first_unseen_change(&mut self) -> Result<Option<PathBuf>, Error> {
         self.compare_mapped()?;
-        let recorded = Disk::at(&self.recording, Names::Ordered, self.recording.events.len()).cached();
+        let model = Model { names: Names::Ordered, zero_tails: ZeroTails::Off };
+        let recorded = Disk::at(&self.recording, model, self.recording.events.len()).cached();
         Ok(Tree::read(&self.path).doing("read the data directory")?.first_difference(&recorded).cloned())
     }
 }

@@ -18,6 +18,7 @@ fn each_imitated_call_acts_like_the_kernel_s() {
     }
     let (film, calls) = (fs::read_to_string(place.path("film")).unwrap(), place.run(0, "sim exec --calls"));
     let film = film + &crate::comparison::calls_of_threads();
+    let film = film + &crate::disk::calls_of_files(&serde_json::to_string(&numbers).unwrap());
     let imitated = calls.lines().filter_map(|line| line.strip_prefix("imitated\t"));
     // These two never return, so the film has only the ends of their threads.
     assert_eq!(

@@ -8,6 +8,7 @@ mod aim;
 mod cluster;
 mod comparison;
 mod crash;
+mod disk;
 mod exec;
 mod mistakes;
 mod processor;
