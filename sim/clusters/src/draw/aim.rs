@@ -53,7 +53,8 @@ impl Draft<'_> {
     /// Hits one leader after the other, each for long enough that the rest can elect the next.
     pub(super) fn chase(&mut self, kind: Kind) -> Vec<Fault> {
         let whole_us = self.cluster.duration_us - self.calm_us();
-        let round_us = self.choose(&[2_000_000, 2_000_000, 4_000_000]);
+        // Most elections take less than a second.
+        let round_us = self.choose(&[2_000_000, 2_000_000, 2_000_000, 4_000_000]);
         let rounds = (whole_us / round_us).max(1);
         let round_us = whole_us / rounds;
         let mut faults = Vec::new();
@@ -86,14 +87,17 @@ impl Draft<'_> {
     fn at_traffic(&mut self, target: Target) -> Aim {
         let mut cues = vec![Cue::Request, Cue::Reply];
         if self.cluster.nodes.len() > 1 {
-            cues.extend([Cue::Message, Cue::ForwardedRequest, Cue::ForwardedRequest]);
+            // Most messages are heartbeats. A forwarded request has work under way on several nodes.
+            cues.extend([Cue::Message, Cue::ForwardedRequest, Cue::ForwardedRequest, Cue::ForwardedRequest]);
         }
         let mut aim = Aim::default();
         aim.target = target;
         aim.cue = Some(self.choose(&cues));
         aim.skip = self.below_one_of(&[1, 1, 8]) as u32;
         aim.timeout = TRAFFIC_TIMEOUT;
-        aim.delay = Duration::from_micros(self.below_one_of(&[1, 300, 3_000]));
+        // Within a cluster, messages mark the steps of a request. On a single node, only time does.
+        let delays_us: &[u64] = if aim.cue == Some(Cue::Request) { &[1, 300, 3_000] } else { &[1, 1, 1, 1_000] };
+        aim.delay = Duration::from_micros(self.below_one_of(delays_us));
         aim
     }
 

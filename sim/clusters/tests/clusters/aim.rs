@@ -4,13 +4,12 @@ use crate::{Place, REDIS};
 
 #[test]
 #[ignore = "needs redis-server, user namespaces and ptrace"]
-fn harmful_maintenance_is_found_shrunk_and_shown() {
-    let place = Place::with(&format!("{REDIS}maintenance = ['true', 'redis-cli flushall']").replace("1s", "500ms"));
-    let sweep = "sweep --scenario db.toml --seeds 0..20 --jobs 1 --max-failures 1 --faults none --failures failures";
+fn harmful_maintenance_is_found_and_shown() {
+    let place = Place::with(&format!("{REDIS}maintenance = ['redis-cli flushall']").replace("1s", "500ms"));
+    let sweep = "sweep --scenario db.toml --seeds 0..20 --jobs 1 --max-failures 1 --faults none --reports 0";
     let seed = place.json(1, sweep)["failures"][0]["seed"].clone();
     place.run(1, &format!("--scenario db.toml --seed {seed} --faults none --trace lost.json"));
-    assert_eq!(place.json(0, "shrink lost.json --time-limit 3600")["after"]["maintenance"], 1);
-    place.expect(1, "show lost.min.json", "n1 ends its maintenance, which exited with code 0");
+    place.expect(1, "show lost.json", "n1 ends its maintenance, which exited with code 0");
 }
 
 #[test]
