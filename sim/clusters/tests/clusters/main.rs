@@ -6,6 +6,7 @@
 
 mod aim;
 mod clients;
+mod travel;
 mod verdicts;
 
 use std::fs;

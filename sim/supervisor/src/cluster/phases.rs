@@ -45,7 +45,7 @@ pub struct Cluster<'a> {
     next_round: Duration,
 }
 
-/// Equal plans give equal outcomes with the same programs, files, kernel and model of processor.
+/// Equal plans give equal outcomes with the same programs, files and kernel.
 ///
 /// # Panics
 /// If the process has several threads, because this forks it.

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::film::Film;
 use crate::recording::Boot;
 use crate::run::{Ending, Outcome, Run};
-use crate::view::View;
+use crate::view::{View, needs_own_path};
 
 /// The time between the end of a run and the next boot.
 pub const DOWNTIME: Duration = Duration::from_secs(10);
@@ -30,12 +30,16 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
     };
     let name = &run.command[0];
     let program = if name.as_encoded_bytes().contains(&b'/') { None } else { view.find_program(name)? };
+    let mut command = run.command.to_vec();
+    if let Some(program) = program.as_ref().filter(|program| needs_own_path(program)) {
+        command[0] = program.into();
+    }
     let mut tracer = Tracer::new(&settings, view, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
     let launch = Launch {
         host: 0,
         key: run.boot.number,
         program: program.as_ref().map_or(name, |path| path.as_os_str()),
-        command: run.command,
+        command: &command,
         environment: &run.surroundings.environment,
         input: run.input,
         namespaces: &[],

@@ -141,7 +141,7 @@ impl Tracer {
             watch.follow_survivor(id, access);
             if is_change {
                 let path = || call.tracee.proc(format_args!("fd/{fd}")).read_link().unwrap_or_default();
-                watch.change_outside(id, access, || path().display().to_string());
+                watch.change_outside(id, access, || self.view.real_path(&path()).display().to_string());
             }
         }
     }

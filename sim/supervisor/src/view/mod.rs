@@ -23,6 +23,7 @@ use std::path::{Path, PathBuf};
 use nix::sys::statvfs::{FsFlags, statvfs};
 
 pub(crate) use self::mounts::{ALLOW_NAMESPACES, BEGAN, arrange_host};
+pub(crate) use self::programs::needs_own_path;
 pub use self::programs::{PATH, SYSTEM_PATH, is_executable};
 use crate::dependencies::Opened;
 use crate::error::{Context, Error};

@@ -27,7 +27,7 @@ pub fn is_executable(path: &Path) -> bool {
 }
 
 /// A script finds its neighbours by `$0`, and Python its virtual environment. Neither follows a link for that.
-fn needs_own_path(program: &Path) -> bool {
+pub fn needs_own_path(program: &Path) -> bool {
     let mut start = [0; 2];
     let is_script = File::open(program).and_then(|mut file| file.read_exact(&mut start)).is_ok() && &start == b"#!";
     is_executable(program) && (is_script || program.with_file_name("../pyvenv.cfg").exists())

@@ -39,6 +39,17 @@ fn a_conda_prefix_gets_a_fixed_path_and_follows_edits() {
 
 #[test]
 #[ignore = "needs the supervisor's rights, and Python"]
+fn python_finds_its_virtual_environment() {
+    let place = Place::new();
+    place.run(0, "mkdir -p env/bin; ln -s /usr/bin/python3 env/bin; echo home = /usr/bin >env/pyvenv.cfg");
+    for python in ["python3", "env python3"] {
+        let line = format!("PATH=env/bin:$PATH sim exec -- {python} -c 'import sys; print(sys.prefix)'");
+        place.expect(0, &line, "/run/sim/program1/");
+    }
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
 fn a_directory_can_be_emptied_while_it_is_listed() {
     let program = "import os
 for n in range(300): os.mkdir(f'db/{n:0200}')
