@@ -23,7 +23,7 @@ const BYTES_PER_ARGUMENT: usize = 100_000;
 const MAX_DURATION: Duration = Duration::from_hours(24);
 
 /// A session stays with a sound node for so many calls on average. The seed chooses.
-const CALLS_PER_VISIT: [u64; 2] = [5, 50];
+const CALLS_PER_VISIT: [u64; 3] = [3, 8, 50];
 
 /// Of the thread of a session, in bytes.
 const STACK: usize = 8 << 20;
@@ -114,7 +114,7 @@ impl Job {
 
     fn work(&self, generator: &dyn Generator) -> Result<(), Stop> {
         let (pace, shared) = (Pace::start(self), Shared::new(self.seed));
-        let calls_per_visit = CALLS_PER_VISIT[below(&mut Dice::of([self.seed, DICE, 0, 1]), 2) as usize];
+        let calls_per_visit = CALLS_PER_VISIT[below(&mut Dice::of([self.seed, DICE, 0, 1]), 3) as usize];
         let run_session = |id: u32| {
             let mut session = Session::new(self, id, protocols::open);
             let dice = &mut Dice::of([self.seed, DICE, id.into(), 0]);

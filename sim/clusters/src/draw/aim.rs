@@ -41,10 +41,11 @@ impl Draft<'_> {
         self.aim(episode, &aim)
     }
 
-    /// The kind of fault with which this seed chases the leader, if it does. A pause counts twice, because only there the old
+    /// The kind of fault with which this seed chases the leader, if it does. Mostly it is a pause, because only there the old
     /// leader comes back without having noticed anything.
     pub(super) fn chasing_kind(&mut self) -> Option<Kind> {
-        let mut kinds = vec![Kind::Pause, Kind::Pause, Kind::Partition, Kind::Kill, Kind::PowerLoss];
+        let mut kinds = vec![Kind::Pause; 4];
+        kinds.extend([Kind::Partition, Kind::Kill, Kind::PowerLoss]);
         kinds.retain(|kind| self.cluster.faults.contains(kind));
         let is_possible = self.cluster.nodes.len() >= FEWEST_FOR_ELECTION && !kinds.is_empty();
         (is_possible && self.below(3) == 0).then(|| self.choose(&kinds))
@@ -95,7 +96,7 @@ impl Draft<'_> {
         aim.cue = Some(self.choose(&cues));
         aim.skip = self.below_one_of(&[1, 1, 8]) as u32;
         aim.timeout = TRAFFIC_TIMEOUT;
-        // Within a cluster, messages mark the steps of a request. On a single node, only time does.
+        // The work on a request is still ahead. The other cues mark a step that is soon over.
         let delays_us: &[u64] = if aim.cue == Some(Cue::Request) { &[1, 300, 3_000] } else { &[1, 1, 1, 1_000] };
         aim.delay = Duration::from_micros(self.below_one_of(delays_us));
         aim

@@ -180,7 +180,7 @@ impl<'a> Draft<'a> {
     /// After a plain pause, a node reads all news of its peers at once. If these are late, it acts on what it knew before.
     fn pause(&mut self, node: usize, span: Span) -> Vec<Fault> {
         let can_congest = self.cluster.nodes.len() > 1 && self.cluster.faults.contains(&Kind::SlowNetwork);
-        if !can_congest || self.below(4) == 0 {
+        if !can_congest || self.below(8) == 0 {
             return vec![span.of(FaultKind::Pause { node })];
         }
         let later_us = self.below(span.for_us / 8);
