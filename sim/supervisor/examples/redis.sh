@@ -2,7 +2,7 @@
 # Redis with a log that it syncs before each answer. It needs redis-server and redis-cli.
 #
 #   sim exec --data db -- ./redis.sh write
-#   sim crash --data db --names strict --check './redis.sh check' -- ./redis.sh write
+#   sim crash --data db --names strict --zero-tails off --check './redis.sh check' -- ./redis.sh write
 
 redis-server --dir db --appendonly yes --appendfsync always --save '' --logfile /tmp/redis.log &
 until sleep 0.2 && length=$(redis-cli -e llen items 2>/dev/null); do

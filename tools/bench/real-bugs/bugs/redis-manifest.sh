@@ -8,5 +8,5 @@ fetch() { from_conda redis-server "$1"; }
 # narrowed the window of this one, so some of its seeds fail too.
 play() {
   cp "$root/sim/supervisor/examples/redis.sh" .
-  play_crash "$1" --names strict --allow lost --check './redis.sh check' -- ./redis.sh write
+  play_crash "$1" --names strict --zero-tails off --allow lost --check './redis.sh check' -- ./redis.sh write
 }
