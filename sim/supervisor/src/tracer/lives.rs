@@ -12,6 +12,7 @@ use nix::unistd::Pid;
 use sim_hardware::draw::{Dice, Draw as _};
 use syscalls::Sysno;
 
+use super::addresses::Addresses;
 use super::call::Call;
 use super::calls::Policy;
 use super::descriptors::DescriptorCache;
@@ -54,7 +55,13 @@ impl Tracer {
             let descriptors = DescriptorCache::of(tracee.0).doing("reach the files of a process")?;
             self.processes.insert(
                 tracee.0,
-                Process { limits: Limits::default(), descriptors, slow_vdso, generated_code: Default::default() },
+                Process {
+                    limits: Limits::default(),
+                    addresses: Addresses::default(),
+                    descriptors,
+                    slow_vdso,
+                    generated_code: Default::default(),
+                },
             );
         }
         self.threads.insert(tracee, thread);
@@ -99,6 +106,7 @@ impl Tracer {
             self.thread(call.tracee).child(if flags & libc::CLONE_THREAD == 0 { child.0 } else { call.process });
         self.add_thread(child, thread, self.processes[&call.process].slow_vdso)?;
         if flags & libc::CLONE_THREAD == 0 {
+            self.process(child.0).addresses = self.processes[&call.process].addresses;
             self.process(child.0).limits = self.processes[&call.process].limits;
             self.process(child.0).generated_code = self.processes[&call.process].generated_code.clone();
         }
@@ -115,6 +123,7 @@ impl Tracer {
             return call.result().map(Step::Answer);
         }
         self.prepare_program(call.tracee)?;
+        self.process(call.process).addresses = Addresses::default();
         self.process(call.process).descriptors.clear();
         self.forget_closed_timers();
         self.timers.forget_posix(call.process);

@@ -12,6 +12,7 @@
 //! | `launch` | starts a job, and takes the real clock and randomness away from each new program |
 //! | `call` | one call of a stopped thread: its arguments, its way through the kernel, and its answer |
 //! | `calls` | how each kind of call is imitated |
+//! | `addresses` | places new mappings alike on all kernels |
 //! | `descriptors` | the tracer's copies of the programs' descriptors |
 //! | `schedule`, `priorities` | choose the next thread, and move the clock |
 //! | `activity`, `congestion` | report lines and traffic to the owner, and queue the traffic of a host |
@@ -27,6 +28,7 @@
 //! | `watchdog` | notices a thread that does not come back |
 
 mod activity;
+mod addresses;
 mod call;
 mod calls;
 mod congestion;
@@ -63,6 +65,7 @@ use nix::unistd::Pid;
 use sim_hardware::draw::{Dice, Draw as _};
 
 pub use self::activity::Activity;
+use self::addresses::Addresses;
 use self::call::Call;
 use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
 pub use self::calls::{Limits, treatments};
@@ -186,6 +189,7 @@ struct Job {
 
 struct Process {
     limits: Limits,
+    addresses: Addresses,
     descriptors: DescriptorCache,
     /// The address of its vDSO, until the program first reads the clock.
     slow_vdso: Option<u64>,

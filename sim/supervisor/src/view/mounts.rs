@@ -55,6 +55,7 @@ pub fn arrange(files: &Files<'_>) -> Result<(), Error> {
     let flags = MsFlags::MS_RDONLY | MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)
         .needing("a new /proc", "Linux refuses it where a container hides parts of the old one")?;
+    fix_socket_settings().doing("fill /proc/sys")?;
     furnish().doing("fill /dev and /sys")?;
     for (path, handle) in kept.iter().zip(handles) {
         handle.and_then(|handle| show(&handle, path)).doing(format_args!("show {} to the program", path.display()))?;
@@ -94,6 +95,18 @@ fn path_of(handle: &File) -> String {
 
 fn memory(path: &Path, mode: &str) -> nix::Result<()> {
     mount(Some("tmpfs"), path, Some("tmpfs"), MsFlags::empty(), Some(&*format!("size=4g,nr_inodes=1m,mode={mode}")))
+}
+
+/// Which of these files a network namespace has depends on the release of the kernel.
+fn fix_socket_settings() -> io::Result<()> {
+    let directory = Path::new("/proc/sys/net/core");
+    if directory.is_dir() {
+        memory(directory, "0755")?;
+        for (name, value) in [("somaxconn", "4096\n"), ("rmem_max", "212992\n"), ("wmem_max", "212992\n")] {
+            fs::write(directory.join(name), value)?;
+        }
+    }
+    Ok(())
 }
 
 fn furnish() -> io::Result<()> {

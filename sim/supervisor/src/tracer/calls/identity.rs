@@ -33,8 +33,6 @@ pub fn setting(name: &str) -> Option<&'static str> {
         "kernel/threads-max" | "fs/aio-max-nr" => "65536",
         "fs/file-max" | "fs/nr_open" | "fs/pipe-max-size" => "1048576",
         "fs/file-nr" => "1024\t0\t1048576",
-        "net/core/somaxconn" => "4096",
-        "net/core/rmem_max" | "net/core/wmem_max" => "212992",
         "vm/max_map_count" => "262144",
         "vm/swappiness" => "60",
         "vm/overcommit_memory" | "vm/nr_hugepages" | "vm/zone_reclaim_mode" | "fs/aio-nr" | "crypto/fips_enabled" => {

@@ -274,6 +274,9 @@ impl Tracer {
         if matches!(call.number, signalfd | signalfd4) {
             self.job(call.tracee).has_signalfd = true;
         }
+        if call.number == mmap {
+            self.process(call.process).addresses.choose(call);
+        }
         match treatment(call.number) {
             _ if call.number == mmap && call.maps_private_code() => self.map_code(call),
             Some(Treatment::Imitated(imitate)) => imitate(self, call),
