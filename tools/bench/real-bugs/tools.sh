@@ -10,6 +10,9 @@
 # Of these releases, conda-forge lacks one.
 fetch_etcd() { if [[ $1 = 3.4.23 ]]; then from_debian etcd-server "$1"; else from_conda etcd "$1"; fi; }
 
+# The example without its maintenance, so that a bug of defragmentation cannot count as the one that is searched.
+etcd_cluster() { sed '/^maintenance/d; s/, "etcdctl"//' "${root:?}/scenarios/examples/etcd.toml"; }
+
 # Runs the simulator, and keeps its output in result.json. A failed run is a result, but wrong usage or a crash is an error.
 simulate() {
   local code=0

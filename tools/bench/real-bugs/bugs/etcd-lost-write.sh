@@ -5,4 +5,4 @@ program=etcd failing=3.4.16 repaired=3.4.23 symptom='^safety/'
 fetch() { fetch_etcd "$1"; }
 
 # The example, with one node.
-play() { sed 's/^count = 3/count = 1/; s/,n2=.*//' "$root/scenarios/examples/etcd.toml" | play_cluster "$1" 4; }
+play() { etcd_cluster | sed 's/^count = 3/count = 1/; s/,n2=.*//' | play_cluster "$1" 4; }

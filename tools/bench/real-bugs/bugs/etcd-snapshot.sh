@@ -5,4 +5,4 @@ program=etcd failing=3.4.7 repaired=3.4.9 symptom='does-not-start'
 fetch() { fetch_etcd "$1"; }
 
 # The example, with frequent snapshots. A leader keeps 5,000 entries before its snapshot, but none after a restart.
-play() { sed 's/^etcd /&--snapshot-count 5 /' "$root/scenarios/examples/etcd.toml" | play_cluster "$1" 4; }
+play() { etcd_cluster | sed 's/^etcd /&--snapshot-count 5 /' | play_cluster "$1" 4; }

@@ -4,4 +4,4 @@ program=etcd failing=3.4.23 repaired=3.4.16 symptom='^safety/'
 
 fetch() { fetch_etcd "$1"; }
 
-play() { play_cluster "$1" 2 <"$root/scenarios/examples/etcd.toml"; }
+play() { etcd_cluster | play_cluster "$1" 2; }
