@@ -34,7 +34,7 @@ install_release() {
 # from_conda PACKAGE VERSION
 from_conda() {
   need micromamba
-  micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "$1=$2"
+  micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "$1=$2" || die "cannot install $1 $2 from conda-forge"
 }
 
 # from_debian PACKAGE VERSION [ARGUMENT...] only unpacks. The arguments are further packages, or options of apt-get.

@@ -24,9 +24,9 @@ const LIMIT: Duration = Duration::from_mins(10);
 #[derive(Subcommand)]
 #[non_exhaustive]
 pub enum Command {
-    /// Run any Linux program deterministically: one thread at a time, in virtual time, with seeded randomness
+    /// Run an unmodified Linux program deterministically: one thread at a time, in virtual time, with seeded randomness
     Exec(exec::Arguments),
-    /// Check what a power loss can leave of the files of any Linux program
+    /// Check what a power loss can leave of the files of an unmodified Linux program
     Crash(crash::Arguments),
 }
 

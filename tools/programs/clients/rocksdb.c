@@ -1,0 +1,4 @@
+#include <rocksdb/c.h>
+
+#define API(name) rocksdb_##name
+#include "lsm.h"
