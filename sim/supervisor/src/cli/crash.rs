@@ -81,6 +81,10 @@ pub(super) struct Options {
     /// Let nothing fail until the program has printed so many lines, for example while it creates its database
     #[arg(long, value_name = "N", default_value_t = 0)]
     after_lines: usize,
+    /// Show each finding as it was drawn. This saves time if the check is slow
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    no_shrink: bool,
 }
 
 /// What one word of `--faults` stands for.
@@ -154,6 +158,7 @@ impl Options {
             faults: &faults,
             after_lines: self.after_lines,
             allowed: &self.allow,
+            shrinks: !self.no_shrink,
         };
         let search = || {
             let mut search = Search::new(&plan, progress);

@@ -58,6 +58,7 @@ pub struct Plan<'a> {
     /// The power stays on until so many lines are printed.
     pub after_lines: usize,
     pub allowed: &'a [Kind],
+    pub shrinks: bool,
 }
 
 #[derive(Default, Serialize)]
@@ -374,7 +375,11 @@ impl<'a> Search<'a> {
         }
         let boot = loss.disk.recording().next_boot;
         let same = |image: &Tree| Ok(self.plan.check.judge(boot, image, lines)?.filter(|other| other.is_like(failure)));
-        let mut shrunk = shrink::shrink(loss, &|image| same(image).map(|failure: Option<Failure>| failure.is_some()))?;
+        let mut shrunk = if self.plan.shrinks {
+            shrink::shrink(loss, &|image| same(image).map(|failure: Option<Failure>| failure.is_some()))?
+        } else {
+            shrink::Shrunk { lost: loss.lost.clone(), needed: None }
+        };
         let smallest = same(&loss.disk.image(&shrunk.lost))?;
         // A check that does not repeat has misled the shrinking. Then the image is shown as it was drawn.
         if smallest.is_none() {

@@ -62,3 +62,10 @@ fn a_failing_image_is_shown_although_its_run_does_not_repeat() {
         Place::new().run(1, &format!("sim crash --data db --images 12 --check './counter.sh check' -- {program}"));
     assert!(text.contains("the counter is empty") && text.contains("does not repeat"), "{text}");
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn a_finding_says_that_it_was_not_shrunk() {
+    let search = "sim crash --data db --images 12 --no-shrink --check './counter.sh check' -- ./counter.sh write";
+    Place::new().expect(1, search, "not all calls below may matter");
+}
