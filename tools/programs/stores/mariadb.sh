@@ -14,6 +14,6 @@ server() {
 }
 sql() { packaged mariadb --socket=/tmp/socket --batch --unbuffered --skip-column-names store "$@"; }
 create() { printf '%s\n' 'CREATE DATABASE store;' 'CREATE TABLE store.items (id int PRIMARY KEY, body text);' | server --bootstrap; }
-start() { serve 'ready for connections' 'ERROR.*(InnoDB|Aria)' server; }
+start() { serve 'ready for connections' 'ERROR. InnoDB' server; }
 write() { translate "REPLACE INTO items VALUES (\1, '\2'); SELECT \1;" 'ALTER TABLE items FORCE;' | sql; }
 dump() { sql -e 'SELECT * FROM items'; }

@@ -8,7 +8,7 @@ fetch() {
 }
 
 start() {
-  serve 'Waiting for connections' '"s":"[EF]"' mongod --dbpath db --bind_ip 127.0.0.1 --nounixsocket \
+  serve 'Waiting for connections' '"s":"E"|assertion"' mongod --dbpath db --bind_ip 127.0.0.1 --nounixsocket \
     --setParameter diagnosticDataCollectionEnabled=false \
     --wiredTigerCacheSizeGB 0.25 --wiredTigerEngineConfigString 'log=(file_max=1MB,prealloc=false),session_max=500'
 }
