@@ -16,6 +16,7 @@
 //! | `descriptors` | the tracer's copies of the programs' descriptors |
 //! | `schedule`, `priorities` | choose the next thread, and move the clock |
 //! | `activity`, `congestion` | report lines and traffic to the owner, and queue the traffic of a host |
+//! | `preemption` | switches threads between their calls |
 //! | `lives`, `signals` | the starts and ends of threads, and their signals |
 //! | `host` | the address, the clock and the faults of one machine |
 //! | `housekeeping` | hides the calls in which two builds of a client differ |
@@ -47,6 +48,7 @@ mod maps;
 mod mirror;
 mod network;
 mod output;
+mod preemption;
 mod priorities;
 mod schedule;
 mod signals;
@@ -79,6 +81,7 @@ pub use self::mirror::Mirror;
 use self::network::Network;
 pub use self::output::Keep;
 use self::output::Output;
+use self::preemption::Preemption;
 use self::priorities::Priority;
 use self::schedule::{Schedule, Until, Wait};
 pub use self::single::{DOWNTIME, trace};
@@ -136,6 +139,8 @@ pub struct Tracer {
     processes: BTreeMap<Pid, Process>,
     notices: VecDeque<Notice>,
     schedule: Schedule,
+    /// Whether threads also switch between their calls.
+    preempts: bool,
     timers: Timers,
     /// The CPU time that spinning threads have used up to reach their timers.
     spin_time: Duration,
@@ -287,6 +292,8 @@ enum Topic {
     Network,
     SlowSync,
     HardwareRandom,
+    Preemption,
+    EarlySignal,
 }
 
 impl Tracer {
@@ -310,6 +317,7 @@ impl Tracer {
             processes: BTreeMap::new(),
             notices: VecDeque::new(),
             schedule: Schedule::new(settings),
+            preempts: false,
             timers: Timers::default(),
             spin_time: Duration::ZERO,
             sockets: Sockets::default(),
@@ -390,7 +398,7 @@ impl Tracer {
         thread.wait = None;
         let Some(mut call) = thread.call.take() else {
             self.schedule.is_quiet = false;
-            return self.run_to_call(tracee);
+            return self.run_to_call(tracee, None);
         };
         call.may_have_signal = std::mem::take(&mut thread.may_have_signal);
         self.time += self.schedule.account(call.number);
@@ -421,11 +429,13 @@ impl Tracer {
         self.watch_fallbacks(&call, result);
         self.watch_storage(&call, result);
         self.note_opened(&call, result);
-        if self.thread(tracee).wait.is_none() { self.run_to_call(tracee) } else { Ok(()) }
+        // Steps change the signal mask, which the kernel has yet to restore after an interrupted call.
+        let preemption = if result < 0 { None } else { self.draw_preemption(tracee) };
+        if self.thread(tracee).wait.is_none() { self.run_to_call(tracee, preemption) } else { Ok(()) }
     }
 
     /// Lets a thread run its own code.
-    fn run_to_call(&mut self, tracee: Tracee) -> Result<()> {
+    fn run_to_call(&mut self, tracee: Tracee, mut preemption: Option<Preemption>) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         let hides_housekeeping = self.hides_housekeeping(tracee);
         self.check_patience(tracee)?;
@@ -435,8 +445,12 @@ impl Tracer {
             if hides_housekeeping {
                 self.clock_page.freeze();
             }
-            tracee.resume(signal).doing("resume a thread")?;
-            let status = self.await_stop(tracee)?;
+            let status = if let Some(preemption) = preemption.take() {
+                self.run_to_preemption(tracee, preemption)?
+            } else {
+                tracee.resume(signal).doing("resume a thread")?;
+                self.await_stop(tracee)?
+            };
             let reads = if hides_housekeeping { 0 } else { self.clock_page.reads() };
             self.counts.clock_reads += reads;
             self.time += Duration::from_micros(reads);

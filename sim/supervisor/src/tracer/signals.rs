@@ -4,17 +4,20 @@ use nix::errno::Errno;
 use nix::libc::{self, SIGCHLD, SIGCONT, SIGILL, SIGKILL, SIGSEGV, SIGSTOP, SIGTRAP, SIGTTOU, SIGURG, SIGWINCH};
 use nix::sys::ptrace;
 use nix::unistd::{Pid, getpgid};
+use sim_hardware::draw::below;
 use syscalls::Sysno;
 
 use super::call::Call;
 use super::frames::pad_frame;
 use super::schedule::{Until, Wait};
-use super::{Result, Step, Tracer, failure, unsupported};
+use super::{Result, Step, Topic, Tracer, failure, unsupported};
 use crate::error::Context;
 use crate::kernel::{Status, Tracee};
 
 /// The kernel's `ERESTARTSYS`: it repeats the call after a handler with `SA_RESTART`, and otherwise lets it fail with EINTR.
 const RESTART: i64 = -512;
+/// The kernel's `ERESTARTNOINTR`: it repeats the call after any handler.
+pub const ALWAYS_RESTART: i64 = -513;
 
 /// What a handler does to a call that waits.
 #[derive(Clone, Copy)]
@@ -73,9 +76,12 @@ impl Tracer {
             Some(address) => call.run_as(Sysno::rt_sigsuspend, [address, 8, 0, 0, 0, 0])?,
             None => call.run_as(Sysno::getpid, call.args)?,
         };
+        // A signal that has come while the thread stood before the call may also be handled first, and then ends no wait.
+        let is_early = !call.has_waited && mask.is_none() && below(&mut self.dice(Topic::EarlySignal, call.tracee), 2) == 0;
         Ok(Step::Answer(match interruption {
             Interruption::MayRestart if wait.deadline.is_none() => RESTART,
             Interruption::Returns(result) => result,
+            _ if is_early => ALWAYS_RESTART,
             _ => failure(Errno::EINTR),
         }))
     }

@@ -35,6 +35,8 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
         command[0] = program.into();
     }
     let mut tracer = Tracer::new(&settings, view, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
+    // A search of images gains little from the steps, and `sim exec --data` must play the same runs as that search.
+    tracer.preempts = run.data.is_none() && super::preemption::is_drawn(run.seed);
     let launch = Launch {
         host: 0,
         key: run.boot.number,

@@ -7,11 +7,9 @@ use nix::unistd::Pid;
 use super::clock::UPTIME;
 use crate::tracer::maps::{SharedPlace, shared_place};
 use crate::tracer::schedule::{Until, Wait};
-use crate::tracer::signals::Interruption;
+use crate::tracer::signals::{ALWAYS_RESTART, Interruption};
 use crate::tracer::{Call, Result, Step, Thread, Tracer, failure, unsupported};
 
-/// The kernel's `ERESTARTNOINTR`: it repeats the call after any handler.
-const ALWAYS_RESTART: i64 = -513;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
