@@ -64,9 +64,9 @@ impl Program {
         let line = format!("{command} {options} --json -- ./program {twin}");
         // The shell measures the time, because the children of this process include those of other tests.
         let script = format!("LC_ALL=C TIMEFORMAT='%U %S'; time \"$0\" {line}");
-        let supervisor = env::var("SIM_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_sim-supervisor").into());
+        let supervisor = env!("CARGO_BIN_EXE_sim-supervisor");
         let output =
-            Command::new("bash").args(["-c", &script, &supervisor]).current_dir(&self.folder).output().unwrap();
+            Command::new("bash").args(["-c", &script, supervisor]).current_dir(&self.folder).output().unwrap();
         let errors = String::from_utf8_lossy(&output.stderr);
         let cpu_seconds = errors.split_whitespace().rev().take(2).map(|time| time.parse::<f64>().unwrap()).sum();
         let results: Vec<Value> =
@@ -97,7 +97,7 @@ impl Program {
         let mut trials = 0;
         let mut cpu_seconds = 0.0;
         loop {
-            let search = self.search("wrong", options, trials, trials.clamp(8, 256))?;
+            let search = self.search("wrong", options, trials, trials.clamp(4, 256))?;
             trials += search.trials;
             cpu_seconds += search.cpu_seconds;
             if cpu_seconds > CPU_LIMIT {
@@ -117,7 +117,8 @@ impl Program {
             Kind::Durability => "--names strict --faults disk",
             Kind::Concurrency => "",
         };
-        let wanted = effort::scaled(TWIN_TRIALS);
+        // The effort counts twice, because a quick run can afford only three trials for each of so many twins.
+        let wanted = effort::scaled(effort::scaled(TWIN_TRIALS)).max(3);
         let Search { trials, symptoms, cpu_seconds, details } = self.search("right", options, 0, wanted)?;
         if !symptoms.is_empty() {
             return Err(format!("FALSE ALARM: {details}"));

@@ -21,13 +21,11 @@ static inline int load(const char *name, int slot) {
     int page[WORDS] = {0};
     int file = open(name, O_RDONLY);
     if (file < 0 && errno == ENOENT) return 0;
-    FILE *stream = fdopen(MUST(file), "r");
-    if (!stream) err(1, "fdopen");
-    MUST(fseek(stream, slot * SIZE, SEEK_SET));
-    bool is_whole = fread(page, SIZE, 1, stream) == 1;
-    if (ferror(stream)) err(1, "read");
-    fclose(stream);
-    return is_whole && memcmp(page, record(page[0]), SIZE) == 0 ? page[0] : 0;
+    long done = 0;
+    for (long size = 1; size > 0 && done < SIZE; done += size)
+        size = MUST(pread(file, (char *)page + done, SIZE - done, slot * SIZE + done));
+    close(file);
+    return done == SIZE && memcmp(page, record(page[0]), SIZE) == 0 ? page[0] : 0;
 }
 
 static inline void write_at(int file, const void *bytes, long size, long offset) {
