@@ -185,7 +185,7 @@ impl<'a> Search<'a> {
         self.examine(&first, &refusals)?;
         let share = if self.plan.faults.is_empty() { self.plan.images } else { self.plan.images / 4 };
         self.explore(&first, IMAGES_OF_RUN.min(share as usize * 2 / 3 + 1))?;
-        let first = (!self.plan.faults.is_empty()).then_some(first);
+        let mut first = (!self.plan.faults.is_empty()).then_some(first);
         let mut barren = 0;
         while !self.is_done() && barren < BARREN_RUNS {
             let (before, dice) = (self.report.images, &mut Dice::of([self.run.0.seed, 1, 0, 0]));
@@ -194,6 +194,10 @@ impl<'a> Search<'a> {
             let (recording, _) = self.record(injection)?;
             self.explore(&recording, if injection.is_some() { IMAGES_OF_FAULT } else { IMAGES_OF_RUN })?;
             barren = if self.report.images == before { barren + 1 } else { 0 };
+            // A program that stops at its first error leaves few images after a fault, and may have many more without one.
+            if barren == BARREN_RUNS && first.take().is_some() {
+                barren = 0;
+            }
         }
         for fault in self.plan.faults {
             if !self.met.contains(fault) {
