@@ -23,11 +23,12 @@ static void obey_commands(void) {
     char *line = NULL;
     size_t capacity = 0;
     while (getline(&line, &capacity, stdin) > 0) {
-        if (strcmp(strtok(line, " \n"), "compact") == 0) {
+        char *rest = NULL;
+        if (strcmp(strtok_r(line, " \n", &rest), "compact") == 0) {
             store_compact();
         } else {
-            char *key = strtok(NULL, " ");
-            store_put(key, strtok(NULL, "\n"));
+            char *key = strtok_r(NULL, " ", &rest);
+            store_put(key, strtok_r(NULL, "\n", &rest));
             puts(key);
             fflush(stdout);
         }

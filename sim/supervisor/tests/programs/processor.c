@@ -24,6 +24,7 @@ static void ask_in_generated_code(void) {
     ((void (*)(void))code)();
     memcpy(code, ask, sizeof ask);
     printf("generated %x\n", ((unsigned (*)(void))code)());
+    munmap(code, 4096);
 }
 
 int main(void) {
