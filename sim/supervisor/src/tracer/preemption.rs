@@ -63,7 +63,8 @@ impl Tracer {
         let mut dice = self.dice(Topic::Preemption, tracee);
         let is_followed = below(&mut dice, EARLY_TURNS + thread.turns) < EARLY_TURNS
             && self.threads.values().filter(|other| other.process == thread.process).count() > 1;
-        is_followed.then(|| Preemption { accesses: below(&mut dice, MOST_ACCESSES), hold: up_to(LONGEST_HOLD, &mut dice) })
+        is_followed
+            .then(|| Preemption { accesses: below(&mut dice, MOST_ACCESSES), hold: up_to(LONGEST_HOLD, &mut dice) })
     }
 
     /// Returns `None` if the thread is held or parked, and otherwise its next stop.

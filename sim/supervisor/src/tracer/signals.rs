@@ -77,7 +77,8 @@ impl Tracer {
             None => call.run_as(Sysno::getpid, call.args)?,
         };
         // A signal that has come while the thread stood before the call may also be handled first, and then ends no wait.
-        let is_early = !call.has_waited && mask.is_none() && below(&mut self.dice(Topic::EarlySignal, call.tracee), 2) == 0;
+        let is_early =
+            !call.has_waited && mask.is_none() && below(&mut self.dice(Topic::EarlySignal, call.tracee), 2) == 0;
         Ok(Step::Answer(match interruption {
             Interruption::MayRestart if wait.deadline.is_none() => RESTART,
             Interruption::Returns(result) => result,

@@ -65,8 +65,7 @@ impl Program {
         // The shell measures the time, because the children of this process include those of other tests.
         let script = format!("LC_ALL=C TIMEFORMAT='%U %S'; time \"$0\" {line}");
         let supervisor = env!("CARGO_BIN_EXE_sim-supervisor");
-        let output =
-            Command::new("bash").args(["-c", &script, supervisor]).current_dir(&self.folder).output().unwrap();
+        let output = Command::new("bash").args(["-c", &script, supervisor]).current_dir(&self.folder).output().unwrap();
         let errors = String::from_utf8_lossy(&output.stderr);
         let cpu_seconds = errors.split_whitespace().rev().take(2).map(|time| time.parse::<f64>().unwrap()).sum();
         let results: Vec<Value> =

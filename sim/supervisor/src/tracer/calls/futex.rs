@@ -10,7 +10,6 @@ use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::{ALWAYS_RESTART, Interruption};
 use crate::tracer::{Call, Result, Step, Thread, Tracer, failure, unsupported};
 
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Place {
     Private(Pid, u64),
