@@ -25,6 +25,7 @@ pub type Place = (u64, usize);
 struct Execution {
     address: u64,
     inputs: u64,
+    is_atomic: bool,
     reads: Vec<(Place, u64)>,
 }
 
@@ -35,8 +36,13 @@ impl Execution {
 }
 
 pub struct Cycle {
-    /// After so many further instructions, the thread is at a point of the loop that does not depend on where the path began.
-    pub steps_to_start: usize,
+    /// The numbers of further instructions after which the thread may be parked, at least one. Neither these points of the loop
+    /// nor their order depend on where the path began.
+    ///
+    /// A loop that takes a lock in each lap holds none before one of its atomic instructions. So those are the points, if it has any.
+    pub rests: Vec<usize>,
+    /// A path of so many instructions is enough to find this cycle.
+    pub shortest_path: usize,
     /// What the loop reads, without its counters.
     pub places: BTreeSet<Place>,
 }
@@ -113,7 +119,9 @@ impl Path {
                 *source = values;
             }
         }
-        self.executions.push(Execution { address: registers.rip, inputs, reads });
+        let is_atomic =
+            instruction.has_lock_prefix() || (instruction.mnemonic() == Mnemonic::Xchg && !reads.is_empty());
+        self.executions.push(Execution { address: registers.rip, inputs, is_atomic, reads });
         Some(())
     }
 
@@ -127,12 +135,17 @@ impl Path {
             (1..=longest).find(|period| pairs(*period).all(|(earlier, later)| earlier.key() == later.key()))?;
         let last_laps = &path[path.len() - 2 * period..];
         let lap = |start: usize| last_laps[start..start + period].iter().map(Execution::key);
-        let steps_to_start = (0..period).min_by(|left, right| lap(*left).cmp(lap(*right)))?;
+        let start = (0..period).min_by(|left, right| lap(*left).cmp(lap(*right)))?;
+        let atomics = (start..start + period).filter(|position| last_laps[*position].is_atomic);
+        let mut rests: Vec<_> = atomics.map(|position| position % period).collect();
+        if rests.is_empty() {
+            rests.push(start);
+        }
         let (mut places, mut counters) = (BTreeSet::new(), BTreeSet::new());
         for (earlier, later) in pairs(period).flat_map(|(earlier, later)| earlier.reads.iter().zip(&later.reads)) {
             let set = if earlier == later { &mut places } else { &mut counters };
             set.insert(earlier.0);
         }
-        Some(Cycle { steps_to_start, places: &places - &counters })
+        Some(Cycle { rests, shortest_path: (LAPS + 1) * period, places: &places - &counters })
     }
 }

@@ -31,7 +31,7 @@ impl Thread {
             key,
             children: 0,
             hardware_draws: 0,
-            hints: Default::default(),
+            spins: Default::default(),
             policy: Policy::default(),
             priority: super::Priority::default(),
             held_until: None,

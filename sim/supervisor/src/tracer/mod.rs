@@ -85,7 +85,7 @@ use self::preemption::Preemption;
 use self::priorities::Priority;
 use self::schedule::{Schedule, Until, Wait};
 pub use self::single::{DOWNTIME, trace};
-use self::spinning::{Hints, Spinner};
+use self::spinning::{SpinHistory, Spinner};
 pub use self::storage::{OutsideFile, Storage};
 use self::watchdog::Watchdog;
 use crate::error::{Context, Error};
@@ -210,7 +210,7 @@ struct Thread {
     children: u64,
     /// How many random numbers it has taken from the processor.
     hardware_draws: u64,
-    hints: Hints,
+    spins: SpinHistory,
     policy: Policy,
     priority: Priority,
     /// It does not get the processor before this time, whatever it waits for.
@@ -438,7 +438,6 @@ impl Tracer {
     fn run_to_call(&mut self, tracee: Tracee, mut preemption: Option<Preemption>) -> Result<()> {
         let (process, mut signal) = (self.thread(tracee).process, 0);
         let hides_housekeeping = self.hides_housekeeping(tracee);
-        self.check_patience(tracee)?;
         self.fire_cpu_timers(process)?;
         for _ in 0..MAX_STOPS_IN_A_TURN {
             self.clock_page.set(UPTIME + self.now(), self.date());
@@ -457,7 +456,7 @@ impl Tracer {
             let Some(status) = status else { return Ok(()) };
             signal = match status {
                 Status::BeforeCall => {
-                    self.thread(tracee).hints.in_a_row = 0;
+                    self.thread(tracee).spins.note_call();
                     let call = Call::of(tracee, process, self.now(), self.watchdog)?;
                     if !(hides_housekeeping && call.is_housekeeping()) {
                         self.thread(tracee).call = Some(Box::new(call));

@@ -31,23 +31,38 @@ const MOST_PAUSES: u64 = 20_000;
 
 /// A look takes a step for each so much CPU time that the thread has used, so it slows a computation only a little.
 const TIME_FOR_A_STEP: Duration = Duration::from_micros(500);
-const FEWEST_STEPS: u128 = 48;
-const MOST_STEPS: u128 = 8192;
+const FEWEST_STEPS: usize = 48;
+const MOST_STEPS: usize = 8192;
 
 /// A thread that has waited in a cycle for so much virtual time ends the run.
 const PATIENCE: Duration = Duration::from_mins(1);
 
+/// In a cycle with several rests, a thread moves on to the next one after this time, and then after ever longer times.
+const FIRST_REST: Duration = Duration::from_millis(1);
+
+/// How a thread has spun so far.
 #[derive(Default)]
-pub struct Hints {
-    /// Since the last call of the thread.
-    pub in_a_row: u64,
+pub struct SpinHistory {
+    hints_since_call: u64,
     pauses: u64,
+    /// How often it was parked in a cycle.
+    rests: usize,
+    /// The next look takes at least so many steps, because the thread is likely to be in its last cycle again.
+    next_steps: usize,
+    /// The beginning of a wait that neither a call nor a change of memory has ended.
+    waits_since: Option<Duration>,
+}
+
+impl SpinHistory {
+    pub fn note_call(&mut self) {
+        self.hints_since_call = 0;
+        self.waits_since = None;
+    }
 }
 
 /// A thread that is parked in a cycle.
 pub struct Spinner {
     memory: Vec<(Place, nix::Result<Vec<u8>>)>,
-    deadline: Duration,
 }
 
 /// What a look at a thread has found.
@@ -60,6 +75,7 @@ enum Look {
 impl Tracer {
     /// Waits for the next stop of a thread that runs its own code. `None` if it has been parked instead.
     pub(super) fn await_stop(&mut self, tracee: Tracee) -> Result<Option<Status>> {
+        self.spinners.remove(&tracee);
         let mut watch = Watch::new(tracee, self.thread(tracee).process);
         let mut next_look = TIME_FOR_A_STEP;
         loop {
@@ -68,7 +84,9 @@ impl Tracer {
             }
             // The last look is always the longest, so the speed of the machine does not decide which cycles are found.
             let is_last = watch.used >= self.watchdog.spin_limit;
-            let steps = if is_last { MOST_STEPS } else { watch.used.as_nanos() / TIME_FOR_A_STEP.as_nanos() };
+            let earned = (watch.used.as_nanos() / TIME_FOR_A_STEP.as_nanos()) as usize;
+            let expected = std::mem::take(&mut self.thread(tracee).spins.next_steps);
+            let steps = if is_last { MOST_STEPS } else { earned.max(expected) };
             match self.look(tracee, steps.clamp(FEWEST_STEPS, MOST_STEPS))? {
                 Look::Stopped(status) => return Ok(Some(status)),
                 Look::Waits(cycle) => return self.park_spinner(tracee, &cycle).map(|()| None),
@@ -79,7 +97,7 @@ impl Tracer {
         }
     }
 
-    fn look(&self, tracee: Tracee, steps: u128) -> Result<Look> {
+    fn look(&self, tracee: Tracee, steps: usize) -> Result<Look> {
         if let Some(status) = interrupt(tracee, self.watchdog)? {
             return Ok(Look::Stopped(status));
         }
@@ -96,7 +114,7 @@ impl Tracer {
             }
         }
         let Some(cycle) = path.cycle() else { return Ok(Look::Computes) };
-        for _ in 0..cycle.steps_to_start {
+        for _ in 0..cycle.rests[self.threads[&tracee].spins.rests % cycle.rests.len()] {
             if let Some(status) = stepper.step()? {
                 return Ok(Look::Stopped(status));
             }
@@ -107,9 +125,16 @@ impl Tracer {
     fn park_spinner(&mut self, tracee: Tracee, cycle: &Cycle) -> Result<()> {
         let memory = cycle.places.iter().map(|&(address, len)| ((address, len), tracee.read(address, len))).collect();
         self.time += Duration::from_micros(1);
-        self.spinners.insert(tracee, Spinner { memory, deadline: self.time + PATIENCE });
-        let until_timer = self.spin_until_timer(self.threads[&tracee].process, PATIENCE);
-        self.park_between_calls(tracee, until_timer.unwrap_or(PATIENCE));
+        self.spinners.insert(tracee, Spinner { memory });
+        let time = self.time;
+        let history = &mut self.thread(tracee).spins;
+        history.rests += 1;
+        history.next_steps = cycle.shortest_path;
+        let waited = time.saturating_sub(*history.waits_since.get_or_insert(time));
+        if waited >= PATIENCE {
+            return Err(spins(tracee));
+        }
+        self.park_between_calls(tracee, if cycle.rests.len() > 1 { waited.max(FIRST_REST) } else { PATIENCE });
         Ok(super::watchdog::hurry()?)
     }
 
@@ -127,24 +152,17 @@ impl Tracer {
             let Some(thread) = self.threads.get_mut(tracee) else { return false };
             if spinner.memory.iter().any(|((address, len), bytes)| tracee.read(*address, *len) != *bytes) {
                 thread.wait = None;
+                thread.spins.waits_since = None;
             }
             thread.wait.is_some()
         });
     }
 
-    /// Before a thread runs, ends the run if nothing but its deadline has woken it from a cycle.
-    pub(super) fn check_patience(&mut self, tracee: Tracee) -> Result<()> {
-        match self.spinners.remove(&tracee) {
-            Some(spinner) if spinner.deadline <= self.time => Err(spins(tracee)),
-            _ => Ok(()),
-        }
-    }
-
     /// May park the thread.
     pub(super) fn note_hint(&mut self, tracee: Tracee) {
-        let hints = &mut self.thread(tracee).hints;
-        hints.in_a_row += 1;
-        let count = hints.in_a_row;
+        let history = &mut self.thread(tracee).spins;
+        history.hints_since_call += 1;
+        let count = history.hints_since_call;
         if count.is_multiple_of(HINTS_BETWEEN_SLEEPS) && !self.hides_housekeeping(tracee) {
             let sleep = Duration::from_micros((count / HINTS_BETWEEN_SLEEPS).saturating_pow(2));
             self.park_between_calls(tracee, sleep.min(LONGEST_SLEEP));
@@ -153,9 +171,12 @@ impl Tracer {
 
     pub(super) fn note_pause(&mut self, tracee: Tracee, address: u64) -> Result<()> {
         self.note_hint(tracee);
-        let hints = &mut self.thread(tracee).hints;
-        hints.pauses += 1;
-        if hints.in_a_row >= MOST_HINTS_IN_A_ROW || hints.pauses >= MOST_PAUSES || self.hides_housekeeping(tracee) {
+        let history = &mut self.thread(tracee).spins;
+        history.pauses += 1;
+        if history.hints_since_call >= MOST_HINTS_IN_A_ROW
+            || history.pauses >= MOST_PAUSES
+            || self.hides_housekeeping(tracee)
+        {
             tracee.replace_code(address, INVALID, REPEAT).doing("remove a trap")?;
         }
         Ok(())

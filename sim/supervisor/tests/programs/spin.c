@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include <x86intrin.h>
 
-static atomic_int locked = 1;
+static atomic_int locked = 1, guard;
 
 static void unlock(int signal) {
     (void)signal;
@@ -16,7 +16,9 @@ static void unlock(int signal) {
 
 static void *unlock_later(void *result) {
     usleep(3000);
+    while (atomic_exchange(&guard, 1)) {}
     locked = 0;
+    guard = 0;
     return result;
 }
 
@@ -29,6 +31,12 @@ int main(int count, char **arguments) {
         while (locked) {}
     } else if (!strcmp(way, "exchange")) {
         while (atomic_exchange(&locked, 1)) {}
+    } else if (!strcmp(way, "guarded")) {
+        // The other thread gets on only while this one is parked without the guard.
+        for (int waits = 1; waits; guard = 0) {
+            while (atomic_exchange(&guard, 1)) {}
+            waits = locked;
+        }
     } else if (!strcmp(way, "count")) {
         for (volatile long unused = 0; locked; unused++) {}
     } else if (!strcmp(way, "pause")) {
@@ -43,8 +51,8 @@ int main(int count, char **arguments) {
         while (locked) {}
     } else if (!strcmp(way, "bounded")) {
         // These loops end by themselves, so they must not be parked. Only the flags tell that of the second.
-        while (locked && laps < 100000000) laps++;
-        __asm__ volatile("mov $200000000, %%ecx; 1: dec %%ecx; jnz 1b" : : : "ecx");
+        while (locked && laps < 50000000) laps++;
+        __asm__ volatile("mov $100000000, %%ecx; 1: dec %%ecx; jnz 1b" : : : "ecx");
     } else {
         for (;;) {}
     }

@@ -30,10 +30,10 @@ fn programs_see_the_fixed_processor_and_random_numbers_of_the_seed() {
 fn a_loop_that_waits_lets_others_run_and_one_that_computes_does_not() {
     let place = Place::new();
     place.run(0, &format!("{COMPILE} spin.c -o spin"));
-    for way in ["load", "exchange", "count", "pause", "rdtsc", "signal"] {
+    for way in ["load", "exchange", "guarded", "count", "pause", "rdtsc", "signal"] {
         place.run(0, &format!("sim exec --twice --film film -- ./spin {way} && grep -q spins film"));
     }
-    place.expect(0, "sim exec --twice -- ./spin bounded", "100000000 laps");
+    place.expect(0, "sim exec --twice -- ./spin bounded", "50000000 laps");
     for flags in ["", "--duration 1s"] {
         place.expect(6, &format!("sim exec {flags} -- ./spin endless"), "thread 2 (spin) makes no system call");
     }
