@@ -14,6 +14,7 @@ pub struct Mapping {
     /// Such as `r-xp`.
     pub rights: String,
     pub offset: u64,
+    pub device: u64,
     /// 0 without a file.
     pub inode: u64,
     pub name: PathBuf,
@@ -29,12 +30,14 @@ fn parse(line: &[u8]) -> Option<Mapping> {
     let hex = |text| u64::from_str_radix(text, 16).ok();
     let mut fields = line.splitn(6, |byte| *byte == b' ');
     let mut text = || str::from_utf8(fields.next()?).ok();
-    let [addresses, rights, offset, _, inode] = [text()?, text()?, text()?, text()?, text()?];
+    let [addresses, rights, offset, device, inode] = [text()?, text()?, text()?, text()?, text()?];
     let (start, end) = addresses.split_once('-')?;
+    let (major, minor) = device.split_once(':')?;
     Some(Mapping {
         addresses: hex(start)?..hex(end)?,
         rights: rights.into(),
         offset: hex(offset)?,
+        device: nix::sys::stat::makedev(hex(major)?, hex(minor)?),
         inode: inode.parse().ok()?,
         name: OsStr::from_bytes(fields.next().unwrap_or_default().trim_ascii_start()).into(),
     })
