@@ -48,6 +48,8 @@ struct Timer {
     signal: Option<TimerSignal>,
     /// Until the program takes that signal, the timer rests. The expirations that it misses are its *overruns*.
     is_pending: bool,
+    pending_overruns: u64,
+    /// Those of the last signal that the program has taken.
     overruns: u64,
 }
 
@@ -98,7 +100,7 @@ impl Timer {
         let time = unit.decode([c, d])?;
         self.interval = unit.decode([a, b])?;
         self.deadline = (!time.is_zero()).then(|| deadline(time));
-        self.overruns = 0;
+        (self.pending_overruns, self.overruns) = (0, 0);
         Ok(())
     }
 }
@@ -143,7 +145,7 @@ impl Tracer {
             // The look fails if the receiving thread has ended.
             timer.is_pending = timer.signal.is_some_and(|signal| signal.is_pending() == Ok(true));
             if !timer.is_pending && !timer.interval.is_zero() {
-                timer.overruns += timer.take_expirations(now);
+                timer.overruns = timer.pending_overruns + timer.take_expirations(now);
             }
         }
         let due = self.timers.select(|_, timer| timer.due(&self.hosts).is_some_and(|due| due <= self.time));
@@ -181,7 +183,7 @@ impl Tracer {
             (Name::Posix(_), None) => return Ok(()),
             (Name::Posix(_), Some(signal)) => {
                 timer.is_pending = true;
-                timer.overruns = expirations.saturating_sub(1);
+                timer.pending_overruns = expirations.saturating_sub(1);
                 match signal.send() {
                     // Its thread has ended.
                     Err(Errno::ESRCH) => timer.signal = None,
