@@ -134,7 +134,9 @@ impl Tracer {
         if waited >= PATIENCE {
             return Err(spins(tracee));
         }
-        self.park_between_calls(tracee, if cycle.rests.len() > 1 { waited.max(FIRST_REST) } else { PATIENCE });
+        let rest = if cycle.rests.len() > 1 { waited.max(FIRST_REST) } else { PATIENCE };
+        let until_timer = self.spin_until_timer(self.threads[&tracee].process, rest);
+        self.park_between_calls(tracee, until_timer.unwrap_or(rest));
         Ok(super::watchdog::hurry()?)
     }
 
