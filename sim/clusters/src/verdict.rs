@@ -185,7 +185,7 @@ mod tests {
                 |id| format!(r#"{{"client":{id},"kind":"write","value":3,"call_ts":0,"return_ts":1,"output":"ok"}}"#);
             let read = format!(r#"{{"client":0,"kind":"read","call_ts":2,"return_ts":3,"output":{read}}}"#);
             let history = [write(0), write(1), write(2), read].join("\n");
-            let judge = sim_clients::Judge::new(sim_clients::Promise::Linearizable, Some("register")).unwrap();
+            let judge = sim_clients::Judge::new(Promise::Linearizable, Some("register")).unwrap();
             of_ending(ending, &judge.check(history.as_bytes()), &Timeline::default()).signature()
         };
         let down = Ending::NotReadyAgain { node: "n1".into(), why: String::new() };

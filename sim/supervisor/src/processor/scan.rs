@@ -176,9 +176,9 @@ mod tests {
 
     use super::*;
 
-    fn patched(bytes: &[u8], function: Option<Range<u64>>) -> Vec<u8> {
+    fn patched(bytes: &[u8], functions: &[Range<u64>]) -> Vec<u8> {
         let mut copy = bytes.to_vec();
-        for patch in (Text { bytes, address: 0, offset: 0 }).patches(function.as_slice()) {
+        for patch in (Text { bytes, address: 0, offset: 0 }).patches(functions) {
             copy[patch.offset as usize] = patch.new;
         }
         copy
@@ -189,7 +189,7 @@ mod tests {
         // mov eax, 0x90f3a20f; cpuid; ret
         let code = [0xb8, 0x0f, 0xa2, 0xf3, 0x90, 0x0f, 0xa2, 0xc3];
         for function in [Some(0..8), None] {
-            assert_eq!(patched(&code, function), [0xb8, 0x0f, 0xa2, 0xf3, 0x90, INVALID, 0xa2, 0xc3]);
+            assert_eq!(patched(&code, function.as_slice()), [0xb8, 0x0f, 0xa2, 0xf3, 0x90, INVALID, 0xa2, 0xc3]);
         }
     }
 
@@ -197,7 +197,7 @@ mod tests {
     fn xsave_gets_only_the_fixed_components() {
         // mov eax, 0x600ee; xor edx, edx; xsave [rdi]
         let code = [0xb8, 0xee, 0, 6, 0, 0x31, 0xd2, 0x0f, 0xae, 0x27];
-        assert_eq!(patched(&code, Some(0..10)), [0xb8, 6, 0, 0, 0, 0x31, 0xd2, 0x0f, 0xae, 0x27]);
+        assert_eq!(patched(&code, Some(0..10).as_slice()), [0xb8, 6, 0, 0, 0, 0x31, 0xd2, 0x0f, 0xae, 0x27]);
     }
 
     #[test]
@@ -207,6 +207,6 @@ mod tests {
         for part in table.chunks_mut(500) {
             part[..2].copy_from_slice(&[ESCAPE, 0xa2]);
         }
-        assert_eq!(patched(&table, None), table);
+        assert_eq!(patched(&table, &[]), table);
     }
 }

@@ -143,7 +143,7 @@ fn play(kind: Kind, folder: &str) {
         let program = Program::compile(kind, path);
         let results = [program.find_mistake(), program.pass_twin()];
         let [Ok(mistake) | Err(mistake), Ok(twin) | Err(twin)] = &results;
-        println!("{name:24} {mistake} | {twin}");
+        eprintln!("{name:24} {mistake} | {twin}");
         if results.iter().any(Result::is_err) {
             failed.push(name);
         }

@@ -13,10 +13,10 @@ fn paths_limits_and_dates_do_not_change_a_run() {
             place.run(
                 0,
                 &format!(
-                    r#"{limits}; mkdir -p {folder}; cd {folder}; mkdir work tools; cd work; touch {names}
+                    r"{limits}; mkdir -p {folder}; cd {folder}; mkdir work tools; cd work; touch {names}
                     printf '#!/bin/sh\necho $0\n' >../tools/tool; chmod +x ../tools/tool; sleep 0.01
                     PATH=/{folder}:$PWD/../tools:$PATH sim exec --read .. -- sh -ec \
-                        'tool; env; ls -liU --full-time . ../tools; id; ulimit -a; cat /proc/self/limits /proc/self/mounts'"#
+                        'tool; env; ls -liU --full-time . ../tools; id; ulimit -a; cat /proc/self/limits /proc/self/mounts'"
                 ),
             )
         },
