@@ -139,6 +139,17 @@ def datagrams() -> None:
     print(client.recv(1), attempt(client.send, b"x"))
 
 
-for part in (writes, connects, closes, ports, datagrams):
+def corks() -> None:
+    server, client = bound(kind=SOCK_DGRAM), new(kind=SOCK_DGRAM)
+    address, udp_cork = server.getsockname(), (socket.IPPROTO_UDP, 1)
+    print(client.sendto(b"a", socket.MSG_MORE, address), client.send(b"b"), server.recv(9))
+    client.setsockopt(*udp_cork, 1)
+    print(client.getsockopt(*udp_cork), client.sendto(b"c", address), client.send(b"d"))
+    print(attempt(server.recv, 9, socket.MSG_DONTWAIT))
+    client.setsockopt(*udp_cork, 0)
+    print(server.recv(9))
+
+
+for part in (writes, connects, closes, ports, datagrams, corks):
     print("==", part.__name__)
     part()

@@ -18,7 +18,7 @@ use super::Descriptor;
 use super::ports::{Protocol, Role};
 use super::sockets::{destination, read_address};
 use crate::error::Context;
-use crate::tracer::{Call, HostId, Result, Step, Topic, Tracer, unsupported};
+use crate::tracer::{Call, HostId, Result, Step, Topic, Tracer};
 
 const IP_HEADER: usize = 20;
 const UDP_HEADER: usize = 8;
@@ -105,20 +105,18 @@ impl Tracer {
     }
 
     pub(super) fn send_datagram(&mut self, call: &mut Call, file: &Descriptor, bytes: Vec<u8>) -> Result<Step> {
-        if call.message_flags() & libc::MSG_MORE != 0 {
-            return unsupported("MSG_MORE for UDP");
-        }
-        let (bound, len) = (self.ensure_bound(file)?, bytes.len());
-        let own = self.sockets.known(file);
-        let to = match (call.recipient()?, own.role) {
-            (Some(name), _) => destination(read_address(call, name)?)?,
-            (None, Role::Associated { peer }) => peer,
-            (None, _) => return Err(Errno::EDESTADDRREQ.into()),
+        self.ensure_bound(file)?;
+        let (own, len) = (self.sockets.known(file), bytes.len());
+        let (to, bytes) = match (own.unfinished.take(), call.recipient()?, own.role) {
+            (Some((to, start)), ..) => (to, [start, bytes].concat()),
+            (None, Some(name), _) => (destination(read_address(call, name)?)?, bytes),
+            (None, None, Role::Associated { peer }) => (peer, bytes),
+            (None, None, _) => return Err(Errno::EDESTADDRREQ.into()),
         };
         if to.port() == 0 {
             return Err(Errno::EINVAL.into());
         }
-        if len > MAX_DATAGRAM {
+        if bytes.len() > MAX_DATAGRAM {
             return Err(Errno::EMSGSIZE.into());
         }
         if let error @ 1.. = socket::getsockopt(&file.fd, sockopt::SocketError)? {
@@ -127,9 +125,19 @@ impl Tracer {
         if own.is_shut_down {
             return Err(Errno::EPIPE.into());
         }
-        let route = [self.host, self.host_of(to)];
-        self.send_packet(Packet { route, addresses: [self.source(bound, to), to], content: Content::Datagram(bytes) })?;
+        own.unfinished = Some((to, bytes));
+        if call.message_flags() & libc::MSG_MORE == 0 {
+            self.finish_datagram(file)?;
+        }
         Ok(Step::Answer(len as i64))
+    }
+
+    /// Sends the bytes that a socket has collected, unless it is corked.
+    pub(super) fn finish_datagram(&mut self, file: &Descriptor) -> Result<()> {
+        let own = self.sockets.known(file);
+        let Some((to, bytes)) = own.unfinished.take_if(|_| !own.options.is_corked()) else { return Ok(()) };
+        let (bound, route) = (self.ensure_bound(file)?, [self.host, self.host_of(to)]);
+        self.send_packet(Packet { route, addresses: [self.source(bound, to), to], content: Content::Datagram(bytes) })
     }
 
     fn send_packet(&mut self, packet: Packet) -> Result<()> {

@@ -56,9 +56,11 @@ pub struct Socket {
     pub address: SocketAddrV4,
     pub role: Role,
     pub options: Options,
-    /// Only UDP uses these two.
+    /// Only UDP uses these three.
     pub real_port: u16,
     pub is_shut_down: bool,
+    /// The recipient and the first bytes of a datagram that `MSG_MORE` or `UDP_CORK` holds back.
+    pub unfinished: Option<(SocketAddrV4, Vec<u8>)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -79,7 +81,16 @@ pub enum Role {
 impl Socket {
     pub fn new(job: JobId, protocol: Protocol) -> Self {
         let options = Options::default();
-        Self { job, protocol, address: ANY, role: Role::Unconnected, options, real_port: 0, is_shut_down: false }
+        Self {
+            job,
+            protocol,
+            address: ANY,
+            role: Role::Unconnected,
+            options,
+            real_port: 0,
+            is_shut_down: false,
+            unfinished: None,
+        }
     }
 
     pub fn end(&self) -> Option<EndId> {

@@ -9,10 +9,11 @@ use syscalls::Sysno;
 
 use super::ports::{Protocol, Role};
 use crate::tracer::network::{BUFFER, TcpState};
-use crate::tracer::{Call, Result, Step, Tracer, unsupported};
+use crate::tracer::{Call, Result, Step, Tracer};
 
 /// The most bytes in a segment on Linux's loopback device.
 const SEGMENT: i32 = 65483;
+const CORK: (i32, i32) = (IPPROTO_UDP, libc::UDP_CORK);
 
 /// The values that a program has set, by level and name.
 #[derive(Clone, Default)]
@@ -21,6 +22,10 @@ pub struct Options(BTreeMap<(i32, i32), Vec<u8>>);
 impl Options {
     pub fn is_on(&self, name: i32) -> bool {
         self.0.get(&(SOL_SOCKET, name)).is_some_and(|value| !value.starts_with(&[0; 4]))
+    }
+
+    pub fn is_corked(&self) -> bool {
+        self.0.get(&CORK).is_some_and(|value| *value != int(0))
     }
 
     /// Whether `SO_LINGER` is on with a time of zero.
@@ -53,6 +58,7 @@ fn tcp_info(state: TcpState) -> Vec<u8> {
 fn default_value(protocol: Protocol, option: (i32, i32)) -> Option<Vec<u8>> {
     Some(match option {
         (SOL_SOCKET, libc::SO_REUSEADDR | libc::SO_REUSEPORT) => int(0),
+        CORK if protocol == Protocol::Udp => int(0),
         _ if protocol == Protocol::Udp => return None,
         // A really larger buffer would make the socket writable during the handshake.
         (SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => int(2 * BUFFER as i32),
@@ -109,7 +115,10 @@ impl Tracer {
             }
             // As on an older kernel. Libraries for QUIC then send each datagram alone.
             (Protocol::Udp, (IPPROTO_UDP, libc::UDP_SEGMENT)) => Err(Errno::ENOPROTOOPT.into()),
-            (Protocol::Udp, (IPPROTO_UDP, libc::UDP_CORK)) if !is_query => unsupported("UDP_CORK"),
+            (Protocol::Udp, CORK) if !is_query => {
+                own.options.0.insert(option, new_value(call, option, size_of::<i32>())?);
+                self.finish_datagram(&file).map(|()| Step::Answer(0))
+            }
             _ => {
                 let Some(default) = default_value(own.protocol, option) else { return call.run().map(Step::Answer) };
                 if is_query {
