@@ -114,8 +114,10 @@ def hasty():
     say(connection.send(b"late"), attempt(connection.recv, 9))
 
 
-def corked():
-    sockets.socket(type=sockets.SOCK_DGRAM).sendto(b"x", sockets.MSG_MORE, FIRST)
+def spliced():
+    datagrams = sockets.socket(type=sockets.SOCK_DGRAM)
+    datagrams.connect(FIRST)
+    os.sendfile(datagrams.fileno(), os.open(__file__, os.O_RDONLY), 0, 1)
 
 
 def journal():

@@ -323,7 +323,7 @@ fn an_ending_says_what_went_wrong() {
         (|plan| plan.nodes[0].start = shell("mkdir $DATA/lock; sleep 99"), "after the faults: it exited with code 1"),
         (|plan| plan.final_client = Some(client(shell("sleep 99"))), "client did not finish in time"),
         (|plan| plan.clients.push(client(shell("exit 4"))), "client exited with code 4"),
-        (|plan| plan.clients.push(client(python("corked"))), "does not support MSG_MORE for UDP"),
+        (|plan| plan.clients.push(client(python("spliced"))), "does not support sendfile for datagrams"),
         (
             |plan| plan.faults[0].kind = FaultKind::Action(Action { node: 0, command: shell("sleep 99") }),
             "never succeeded on n1",
