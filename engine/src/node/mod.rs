@@ -514,6 +514,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 }
             }
         }
+        self.gateway.drop_overtaken_values(&self.machine)?;
         // Apply first: most reads then find their read index applied.
         self.gateway.time_passed(&self.machine);
         for (token, index) in self.raft.take_reads() {
@@ -576,6 +577,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let calls = self.gateway.link.as_mut().and_then(|link| link.send(id, false));
         let answers = self.lock_manager.iter_mut().flat_map(|manager| manager.send(id, false));
         self.out.messages.extend(calls.into_iter().chain(answers).map(|message| Message::Locks(Box::new(message))));
+    }
+
+    /// Lets the values of sequences ascend across all nodes that call this. Each statement that needs a value then waits for the log.
+    pub fn let_sequences_ascend(&mut self) {
+        self.gateway.sequences.blocks.ascend();
     }
 
     /// Proposes to free the values of sequences that this node has reserved, so that a clean shutdown leaves no gaps.

@@ -30,6 +30,8 @@ pub(super) struct Sequences {
     waiting: Vec<(Waiter, Wanted)>,
     /// The applied index at which `proposed` was last compared with the replica.
     checked: Index,
+    /// The same for `blocks`.
+    compared: Index,
 }
 
 struct Reservation {
@@ -41,7 +43,7 @@ struct Reservation {
 
 impl Sequences {
     pub fn new(author: u64) -> Self {
-        Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), checked: 0 }
+        Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), checked: 0, compared: 0 }
     }
 
     /// Whether a reservation is under way whose end continues this statement.
@@ -78,6 +80,14 @@ impl Gateway {
         let client = done.client;
         self.sequences.waiting.push(((client, done.request), wanted));
         self.session(client).waiting = Waiting::Sequence(Box::new(done));
+    }
+
+    /// It must come before any statement that has seen the applied entries.
+    pub(super) fn drop_overtaken_values<S: Storage>(&mut self, machine: &Machine<S>) -> Result<(), Error> {
+        if std::mem::replace(&mut self.sequences.compared, machine.applied()) != machine.applied() {
+            self.sequences.blocks.drop_overtaken(&machine.store())?;
+        }
+        Ok(())
     }
 
     /// Continues all reservations. Returns whether a statement has stopped waiting.

@@ -7,6 +7,7 @@
 //! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation (`Wanted`).
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
 
@@ -98,7 +99,11 @@ pub struct Block {
 /// The blocks that the sessions of a gateway or a database share, by instance.
 #[derive(Debug, Default)]
 #[doc(hidden)]
-pub struct Blocks(Latch<BTreeMap<u64, Block>>);
+pub struct Blocks {
+    reserved: Latch<BTreeMap<u64, Block>>,
+    /// Whether a block has only the values that its statement needs, see [`Blocks::ascend`].
+    are_ascending: AtomicBool,
+}
 
 impl Sequence {
     /// The source of transaction ids. No catalog has it, so SQL cannot change it.
@@ -152,8 +157,28 @@ impl State {
 }
 
 impl Blocks {
+    /// Lets values ascend across gateways, as in one PostgreSQL. That costs a reservation for each statement, and the host must call
+    /// [`drop_overtaken`](Self::drop_overtaken) after it has applied entries.
+    pub fn ascend(&self) {
+        self.are_ascending.store(true, Ordering::Relaxed);
+    }
+
+    /// If values must ascend, gives up the blocks after which another gateway has reserved.
+    pub fn drop_overtaken<S: Storage>(&self, store: &Store<S>) -> Result<(), mvcc::Error> {
+        if !self.are_ascending.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let states: Vec<State> = self.reserved.read().values().map(|block| block.state).collect();
+        for state in states {
+            if State::read(state.instance, store)? != Some(state) {
+                self.reserved.write().remove(&state.instance);
+            }
+        }
+        Ok(())
+    }
+
     pub fn take(&self, sequence: &Sequence) -> Option<i64> {
-        let mut blocks = self.0.write();
+        let mut blocks = self.reserved.write();
         let block = blocks.get_mut(&sequence.instance).filter(|block| block.serves(sequence))?;
         let last = block.steps.after(block.position).expect("the block is within the limits");
         (block.position, block.remaining) = (Position { last, is_used: true }, block.remaining - 1);
@@ -163,7 +188,7 @@ impl Blocks {
     /// Gives up the present block, and works out the next one. `None` if another statement has reserved values meanwhile.
     pub fn plan(&self, wanted: &Wanted, stored: Option<State>, author: u64) -> Result<Option<Block>, Error> {
         let Sequence { instance, steps, first, cache, ref name, .. } = wanted.sequence;
-        let mut blocks = self.0.write();
+        let mut blocks = self.reserved.write();
         if wanted.position.is_none() && blocks.get(&instance).is_some_and(|block| block.serves(&wanted.sequence)) {
             return Ok(None);
         }
@@ -185,7 +210,8 @@ impl Blocks {
                 .with_hint("change the limit or the type with ALTER SEQUENCE")
             })?);
             // Each run of a large statement gets much further than the one before.
-            let count = i128::from(cache).max(BLOCK.get().max(7 * wanted.used) as i128);
+            let least = if self.are_ascending.load(Ordering::Relaxed) { 1 } else { BLOCK.get() };
+            let count = i128::from(cache).max(least.max(7 * wanted.used) as i128);
             let increment = i128::from(steps.increment);
             block.remaining = count.min((i128::from(steps.ends().1) - next) / increment + 1);
             block.state.position = Position { last: (next + (block.remaining - 1) * increment) as i64, is_used: true };
@@ -200,7 +226,7 @@ impl Blocks {
         };
         let stored: State = STATE.deserialize(&bytes)?;
         Ok(self
-            .0
+            .reserved
             .read()
             .get(&sequence.instance)
             .filter(|block| block.state == stored)
@@ -209,12 +235,12 @@ impl Blocks {
 
     /// Takes a block whose state is durable.
     pub fn insert(&self, block: Block) {
-        self.0.write().insert(block.state.instance, block);
+        self.reserved.write().insert(block.state.instance, block);
     }
 
     /// Gives up all blocks. Returns the states that free their remaining values.
     pub fn release(&self) -> Vec<State> {
-        let blocks = std::mem::take(&mut *self.0.write()).into_values().filter(|block| block.remaining > 0);
+        let blocks = std::mem::take(&mut *self.reserved.write()).into_values().filter(|block| block.remaining > 0);
         blocks.map(|Block { state, position, .. }| State { revision: state.revision + 1, position, ..state }).collect()
     }
 }
