@@ -92,7 +92,7 @@ pub enum Target {
 
 impl Greeting {
     /// Takes the first message out of `input`, if it is whole.
-    pub(crate) fn decode(input: &mut BytesMut) -> Result<Option<Self>, Malformed> {
+    pub fn decode(input: &mut BytesMut) -> Result<Option<Self>, Malformed> {
         let Some(mut body) = take_body(input, 0, MAX_SHORT_MESSAGE)? else { return Ok(None) };
         Ok(Some(match (body.0.try_get_u16()?, body.0.try_get_u16()?) {
             (REQUEST, TLS) => Self::Tls,
@@ -162,7 +162,7 @@ impl Sasl {
 
 impl Frontend {
     /// Takes the first message out of `input`, if it is whole. One above `max_size` fails as soon as its length has arrived.
-    pub(crate) fn decode(input: &mut BytesMut, max_size: usize) -> Result<Option<Self>, Malformed> {
+    pub fn decode(input: &mut BytesMut, max_size: usize) -> Result<Option<Self>, Malformed> {
         let Some(&letter) = input.first() else { return Ok(None) };
         let most = match letter {
             b'Q' | b'P' | b'B' | b'd' => MAX_LONG_MESSAGE,

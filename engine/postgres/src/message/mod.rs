@@ -14,7 +14,7 @@ pub use backend::{Backend, ColumnDescription, Fields, Row, Status};
 use bytes::{Buf, BufMut, Bytes, BytesMut, TryGetError};
 pub(crate) use frontend::MAX_LONG_MESSAGE;
 pub use frontend::{Bind, Frontend, Greeting, Sasl, Target};
-pub use values::encode_value;
+pub use values::{decode_value, encode_value};
 
 /// What a client needs to cancel the work of its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

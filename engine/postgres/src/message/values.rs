@@ -16,6 +16,12 @@ pub fn encode_value(value: &Value, is_binary: bool) -> Option<Bytes> {
     (*value != Value::Null).then(|| data.freeze().slice(4..))
 }
 
+/// Reads a value of the type with this OID, as a parameter or a result has it.
+pub fn decode_value(oid: u32, is_binary: bool, bytes: &Bytes) -> Result<Value, Error> {
+    let value = Parameter { oid, is_declared: true }.decode(is_binary, bytes);
+    value.map_err(|failure| failure.into_report().expect("a value needs no connection").into_sql())
+}
+
 impl Row {
     /// Reads the values. Enums and records stay texts.
     pub fn decode(self, columns: &[ColumnDescription]) -> Result<Vec<Value>, Error> {
@@ -25,9 +31,7 @@ impl Row {
             return Err(violation(format!("a row has {} values for {} columns", values.len(), columns.len())));
         }
         let decode = |(bytes, column): (Option<Bytes>, &ColumnDescription)| {
-            let Some(bytes) = bytes else { return Ok(Value::Null) };
-            let value = Parameter { oid: column.oid, is_declared: true }.decode(column.is_binary, &bytes);
-            value.map_err(|failure| failure.into_report().expect("a value needs no connection").into_sql())
+            bytes.map_or(Ok(Value::Null), |bytes| decode_value(column.oid, column.is_binary, &bytes))
         };
         values.into_iter().zip(columns).map(decode).collect()
     }
