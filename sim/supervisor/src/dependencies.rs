@@ -41,6 +41,10 @@ impl Opened {
         }
     }
 
+    pub(crate) fn real_paths(&self) -> impl Iterator<Item = &Path> {
+        self.0.values().map(PathBuf::as_path)
+    }
+
     pub(crate) fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }

@@ -27,6 +27,7 @@
     reason = "the programs are real, and so are their files"
 )]
 
+mod cache;
 mod cli;
 pub mod cluster;
 mod contents;

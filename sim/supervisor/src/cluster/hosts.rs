@@ -160,11 +160,13 @@ impl<'a> Hosts<'a> {
                 let client = self.plan.client(client);
                 (client.address, &client.environment, client.input.as_bytes())
             }
-            Role::Setup(node)
-            | Role::Server(node)
-            | Role::Probe(node)
-            | Role::Maintenance(node)
-            | Role::Action { node, .. } => (self.plan.nodes[node].address, &self.plan.nodes[node].environment, &[][..]),
+            Role::Setup(node) => {
+                let node = &self.plan.nodes[node];
+                (node.address, &node.environment, node.setup_input.as_bytes())
+            }
+            Role::Server(node) | Role::Probe(node) | Role::Maintenance(node) | Role::Action { node, .. } => {
+                (self.plan.nodes[node].address, &self.plan.nodes[node].environment, &[][..])
+            }
         };
         let host = self.addresses.iter().position(|own| *own == address).expect("each address has a host");
         let mut variables = self.plan.environment.clone();

@@ -11,7 +11,7 @@
 //! |---|---|
 //! | `plan`, `validate`, `outcome` | what a run gets and gives |
 //! | `hosts` | the tracer with a host for each address, and the commands that run on them |
-//! | `setup` | fills the disks |
+//! | `setup`, `kept_setups` | fill the disks, and keep them for later processes |
 //! | `phases` | leads a run through the phases above |
 //! | `services` | starts, probes and restarts the servers, and runs the actions |
 //! | `faults` | begins and ends the faults |
@@ -21,6 +21,7 @@
 mod aim;
 mod faults;
 mod hosts;
+mod kept_setups;
 mod maintenance;
 mod observer;
 mod outcome;
@@ -31,10 +32,13 @@ mod setup;
 mod validate;
 
 pub use self::aim::{Aim, Cue, Target};
+pub use self::kept_setups::prepare_once;
 pub use self::maintenance::Maintenance;
 pub use self::outcome::{Ending, Event, EventKind, Outcome};
 pub use self::phases::play;
-pub use self::plan::{Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Node, Plan, Readiness};
+pub use self::plan::{
+    Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Lifetime, Node, Plan, Readiness,
+};
 pub use self::setup::{Prepared, prepare};
 pub use crate::recording::{Names, ZeroTails};
 pub use crate::refusal::Refusals;

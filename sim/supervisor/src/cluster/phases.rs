@@ -9,7 +9,7 @@ use super::faults::Stage;
 use super::hosts::{Hosts, Role};
 use super::observer::Observer;
 use super::services::Service;
-use super::{Action, Counts, Ending, Event, EventKind, Exit, Fault, Outcome, Plan, Prepared, Printed};
+use super::{Action, Counts, Ending, Event, EventKind, Exit, Fault, Lifetime, Outcome, Plan, Prepared, Printed};
 use crate::error::Error;
 use crate::recording::Boot;
 use crate::sandbox;
@@ -139,7 +139,9 @@ impl Cluster<'_> {
             let node = self.plan.nodes[action.node].name.clone();
             return Some(Ending::ActionFailed { node, command: action.command.join(" ") });
         }
-        let client = (0..self.clients.len()).find(|client| self.hosts.runs(Role::Client(*client)))?;
+        let mut awaited =
+            (0..self.clients.len()).filter(|client| self.plan.client(*client).lifetime != Lifetime::Background);
+        let client = awaited.find(|client| self.hosts.runs(Role::Client(*client)))?;
         Some(Ending::NoAnswer { client: self.plan.client(client).name.clone() })
     }
 
@@ -190,8 +192,9 @@ impl Cluster<'_> {
                     Role::Maintenance(node) => return Ok(self.maintenance_exited(node, exit)),
                     Role::Client(client) => {
                         self.record(EventKind::ClientExited { client, exit });
-                        let client = self.plan.client(client).name.clone();
-                        return Ok((exit != Exit::Code(0)).then_some(Ending::ClientFailed { client, exit }));
+                        let client = self.plan.client(client);
+                        let ends_run = exit != Exit::Code(0) && client.lifetime != Lifetime::MayFail;
+                        return Ok(ends_run.then(|| Ending::ClientFailed { client: client.name.clone(), exit }));
                     }
                     Role::Setup(_) => unreachable!("the setups have a run of their own"),
                 }

@@ -124,6 +124,12 @@ pub struct Node {
     pub data: PathBuf,
     /// Fills the disk, once for all seeds. Setups run in order while no node runs, and can read the earlier nodes' disks.
     pub setup: Option<CommandLine>,
+    /// The standard input of the setup.
+    #[serde(default)]
+    pub setup_input: String,
+    /// What the setup does, for the message of its failure, like `load the schema`. Without it, the message quotes the command.
+    #[serde(default)]
+    pub setup_title: Option<String>,
     /// It must stay in the foreground. When it exits, its children are killed and it is started again.
     pub start: CommandLine,
     pub ready: Readiness,
@@ -133,7 +139,17 @@ pub struct Node {
 
 impl Node {
     pub fn new(name: String, address: Ipv4Addr, data: PathBuf, start: CommandLine, ready: Readiness) -> Self {
-        Self { name, address, data, setup: None, start, ready, environment: BTreeMap::new() }
+        Self {
+            name,
+            address,
+            data,
+            setup: None,
+            setup_input: String::new(),
+            setup_title: None,
+            start,
+            ready,
+            environment: BTreeMap::new(),
+        }
     }
 }
 
@@ -161,11 +177,35 @@ pub struct Client {
     /// Whether calls such as `mmap` and `open` take no time and stay out of the digest, so that another build of the client plays
     /// the same run. It must be one process that waits only in sleeps, `poll`, futexes and the calls of sockets.
     pub hides_housekeeping: bool,
+    #[serde(default)]
+    pub lifetime: Lifetime,
+}
+
+/// What the end of a client means for the run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Lifetime {
+    /// The run waits for it, and ends if it fails.
+    #[default]
+    MustSucceed,
+    /// The run waits for it, and goes on after any exit.
+    MayFail,
+    /// It serves the other clients. The run does not wait for it, but ends if it fails.
+    Background,
 }
 
 impl Client {
     pub fn new(name: String, address: Ipv4Addr, command: CommandLine) -> Self {
-        Self { name, address, command, environment: BTreeMap::new(), input: String::new(), hides_housekeeping: false }
+        Self {
+            name,
+            address,
+            command,
+            environment: BTreeMap::new(),
+            input: String::new(),
+            hides_housekeeping: false,
+            lifetime: Lifetime::MustSucceed,
+        }
     }
 }
 

@@ -58,7 +58,8 @@ pub fn prepare(plan: &Plan) -> Result<Prepared, Error> {
                 Ok(failure) => failure,
                 Err(halt) => Some(halt.into_ending()?.to_string()),
             };
-            failure.map_or(Ok(()), Err).doing(format_args!("set up {} with `{}`", node.name, command.join(" ")))?;
+            let quoted = || format!("set up {} with `{}`", node.name, command.join(" "));
+            failure.map_or(Ok(()), Err).doing(node.setup_title.clone().unwrap_or_else(quoted))?;
         }
         let disks =
             plan.nodes.iter().map(|node| Tree::read(&node.data).doing(format_args!("read the disk of {}", node.name)));

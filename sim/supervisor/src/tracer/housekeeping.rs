@@ -13,12 +13,12 @@ use crate::kernel::Tracee;
 impl Call {
     pub(super) fn is_housekeeping(&self) -> bool {
         use Sysno::{
-            clock_nanosleep, clone, connect, exit, exit_group, futex, nanosleep, poll, recvfrom, sched_yield, sendto,
-            write,
+            accept4, clock_nanosleep, clone, connect, exit, exit_group, futex, nanosleep, poll, recvfrom, sched_yield,
+            sendto, write,
         };
         match self.number {
-            connect | sendto | recvfrom | write | poll | nanosleep | clock_nanosleep | sched_yield | clone | exit
-            | exit_group => false,
+            accept4 | connect | sendto | recvfrom | write | poll | nanosleep | clock_nanosleep | sched_yield
+            | clone | exit | exit_group => false,
             futex => self.int(1) & !libc::FUTEX_PRIVATE_FLAG == libc::FUTEX_WAKE,
             _ => true,
         }

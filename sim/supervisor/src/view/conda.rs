@@ -3,21 +3,20 @@
 //! Conda writes the prefix into some files while it installs them, so a mount alone does not move it. A run gets copies of these
 //! files with the fixed path, as a layer over the prefix. They are large, so they stay in the user's temporary directory.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use memchr::{memchr, memmem};
-use nix::unistd::Uid;
 use serde::{Deserialize, Serialize};
-use tempfile::NamedTempFile;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::mounts::{handle, stack};
 use super::{ROOT, View};
+use crate::cache::{self, Cache};
 use crate::error::{Context, Error};
 
 /// The directory with a record of each installed package.
@@ -107,42 +106,21 @@ pub fn prefixes(search: &[PathBuf]) -> Result<Vec<Prefix>, Error> {
     Ok(all)
 }
 
-/// Programs are run from it, so no other user may have made it.
-fn private_directory() -> io::Result<PathBuf> {
-    let path = std::path::absolute(std::env::temp_dir())?.join(format!("orrery-conda-{}", Uid::effective()));
-    DirBuilder::new().recursive(true).mode(0o700).create(&path)?;
-    let found = path.symlink_metadata()?;
-    if found.uid() != Uid::effective().as_raw() || found.mode() & 0o022 != 0 {
-        return Err(io::Error::other(format!("others can write to {}; set another TMPDIR", path.display())));
-    }
-    Ok(path)
-}
-
-/// Other runs may read or write the file at the same time.
-fn publish(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-    let mut file = NamedTempFile::new_in(private_directory()?)?;
-    fill(file.as_file_mut())?;
-    path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    match file.into_temp_path().persist_noclobber(path) {
-        Err(failure) if failure.error.kind() == ErrorKind::AlreadyExists => Ok(()),
-        result => Ok(result?),
-    }
-}
-
 impl Prefix {
     fn prepare(real: &Path, fixed: PathBuf) -> io::Result<Self> {
         let records = real.join(RECORDS).metadata()?;
         let key = format!("{} {} {} {}", real.display(), fixed.display(), records.ctime(), records.ctime_nsec());
-        let copies = private_directory()?.join(format!("{:016x}", xxh3_64(key.as_bytes())));
+        let cache = Cache::open("conda")?;
+        let copies = cache.path().join(format!("{:016x}", xxh3_64(key.as_bytes())));
         let list = copies.with_extension("json");
         let mut has_written = !list.exists();
         if has_written {
-            publish(&list, |file| file.write_all(&serde_json::to_vec(&Patched::read(real)?)?))?;
+            cache.publish(&list, |file| file.write_all(&serde_json::to_vec(&Patched::read(real)?)?))?;
         }
         fs::create_dir_all(&copies)?;
         let prefix = Self { real: real.into(), fixed, copies, patched: serde_json::from_slice(&fs::read(list)?)? };
         for file in &prefix.patched.files {
-            has_written |= prefix.refresh(file)?;
+            has_written |= prefix.refresh(file, &cache)?;
         }
         // A run knows the files of the machine by their age.
         if has_written {
@@ -152,7 +130,7 @@ impl Prefix {
     }
 
     /// A copy has the date of its original. Returns whether it was out of date.
-    fn refresh(&self, file: &Path) -> io::Result<bool> {
+    fn refresh(&self, file: &Path, cache: &Cache) -> io::Result<bool> {
         let (original, copy) = (self.real.join(file), self.copies.join(file));
         let date = |path: &Path| path.symlink_metadata().ok().filter(fs::Metadata::is_file)?.modified().ok();
         let (wanted, found) = (date(&original), date(&copy));
@@ -160,11 +138,10 @@ impl Prefix {
             return Ok(false);
         }
         if found.is_some() {
-            fs::remove_file(&copy)
-                .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+            cache::remove(&copy)?;
         }
         if let Some(date) = wanted {
-            publish(&copy, |copy| {
+            cache.publish(&copy, |copy| {
                 let fixed = self.fixed.as_os_str().as_bytes();
                 copy.write_all(&with_prefix(fs::read(&original)?, &self.patched.written, fixed))?;
                 copy.set_permissions(original.metadata()?.permissions())?;
