@@ -77,11 +77,13 @@ pub struct Answer {
     /// As in [`Executed`].
     pub snapshot: Option<u64>,
     pub committed: Option<u64>,
+    /// The [sessions](Client::open_session) whose locks the statements have waited for, if the client knows them.
+    pub waited_for: Vec<u64>,
 }
 
 impl Answer {
     pub fn new(result: Result<Vec<Rows>, Failure>) -> Self {
-        Self { result, is_in_transaction: None, snapshot: None, committed: None }
+        Self { result, is_in_transaction: None, snapshot: None, committed: None, waited_for: Vec::new() }
     }
 }
 
@@ -104,6 +106,10 @@ impl From<TextResult> for Rows {
 }
 
 impl Rows {
+    pub fn new(columns: Vec<String>, rows: Vec<Vec<Option<String>>>, tag: String) -> Self {
+        Self { columns, rows, tag }
+    }
+
     pub fn of(output: Output) -> Self {
         let text = |value: Value| (value != Value::Null).then(|| value.to_string());
         let count = if let Output::Select { rows, .. } = &output { rows.len() } else { 0 };

@@ -4,6 +4,7 @@
 //! the client never hears of the operation again: failed until the client sends something that could commit, and
 //! unknown afterwards. So a client can be stopped at any time by dropping its future, and its record is still right.
 
+use crate::file::interleaving::with_answer;
 use crate::file::transcript::{Ending, Transcript};
 use crate::workloads::Belief;
 use checkers::OperationRef;
@@ -239,9 +240,12 @@ impl Recorder {
                 attempt.transaction;
             let text = match &attempt.register {
                 Some((key, asked, answer)) => call(*key, asked, answer.as_ref()),
-                None if let Some(transcript) = &attempt.transcript => {
-                    transcript.statements.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
-                }
+                None if let Some(transcript) = &attempt.transcript => transcript
+                    .statements
+                    .iter()
+                    .map(|sent| with_answer(&sent.sql, sent.reply.as_ref()))
+                    .collect::<Vec<_>>()
+                    .join("; "),
                 None if attempt.body.statements.is_empty() => {
                     operations.iter().map(micro).collect::<Vec<_>>().join(", ")
                 }

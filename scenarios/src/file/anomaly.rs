@@ -5,20 +5,17 @@
 //! statement has read before that commit, it has *missed* it: an anti-dependency, in the terms of Adya ("Weak Consistency", 1999).
 //! The names are those of Berenson et al. ("A Critique of ANSI SQL Isolation Levels", 1995).
 
-use std::collections::BTreeSet;
-
 use engine::sql::{self, Kind, Output, Prepared, SqlState};
 
+use super::interleaving::{ADVICE, Interleaving};
 use super::replica::{Logged, Replica};
 use super::rules::Attempt;
-use super::source::quoted;
 use super::transcript::{Ending, Sent};
-use crate::client::Rows;
 
 /// The most pairs of concurrent transactions that are examined for one explanation.
 const MAX_PAIRS: usize = 300;
 
-/// The most transactions that are shown if no anomaly is found.
+/// The most transactions that are shown beside those of an anomaly.
 const MAX_SHOWN: usize = 3;
 
 /// A run up to the moment at which a rule is broken.
@@ -35,8 +32,8 @@ pub(super) struct History<'a> {
 pub(super) enum Suspect<'a> {
     /// The rule broke with this attempt.
     Attempt(&'a Attempt<'a>),
-    /// Only the offending rows are known. A column `serial` names transactions.
-    Rows(&'a Rows),
+    /// Only the offending rows are known, which can name transactions.
+    Serials(&'a [u64]),
 }
 
 pub(super) struct Explanation {
@@ -56,16 +53,13 @@ struct Anomaly<'a> {
 pub(super) fn explain<'a>(history: &History<'a>, suspect: Suspect<'a>) -> Explanation {
     let named: Vec<&Attempt<'_>> = match suspect {
         Suspect::Attempt(attempt) => vec![attempt],
-        Suspect::Rows(rows) => {
-            let column = rows.columns.iter().position(|name| name == "serial");
-            let serials: BTreeSet<u64> =
-                rows.rows.iter().filter_map(|row| row[column?].as_ref()?.parse().ok()).collect();
+        Suspect::Serials(serials) => {
             history.attempts.iter().filter(|attempt| serials.contains(&attempt.transcript.serial)).collect()
         }
     };
     let mut budget = MAX_PAIRS;
     // How an attempt ends cannot explain what its commit has broken.
-    let mishap = |attempt| history.mishap_of(attempt).filter(|_| matches!(suspect, Suspect::Rows(_)));
+    let mishap = |attempt| history.mishap_of(attempt).filter(|_| matches!(suspect, Suspect::Serials(_)));
     let own = named.iter().find_map(|attempt| history.anomaly_of(attempt, &mut budget).or_else(|| mishap(attempt)));
     // An earlier anomaly can have prepared the failure.
     let others = history.commits.iter().rev().filter_map(|(_, attempt)| *attempt);
@@ -73,25 +67,22 @@ pub(super) fn explain<'a>(history: &History<'a>, suspect: Suspect<'a>) -> Explan
         Some(anomaly) => (Some(anomaly), " by"),
         None => (others.into_iter().find_map(|attempt| history.anomaly_of(attempt, &mut budget)), ", probably by"),
     };
-    let (cause, how, mut shown) = match (anomaly, suspect) {
-        (Some(Anomaly { name, how, attempts }), _) => (format!("{by} {name}"), how, attempts),
-        (None, _) if budget == 0 => {
-            (String::new(), "shrink the trace to find the transactions that matter".to_owned(), Vec::new())
+    let run = history.interleaving();
+    let is_named = |id: u64| named.iter().any(|attempt| attempt.id == id);
+    let (cause, how, mut shown) = match anomaly {
+        Some(Anomaly { name, how, attempts }) => {
+            (format!("{by} {name}"), Some(how), attempts.iter().map(|attempt| attempt.id).collect())
         }
-        (None, _) => {
-            let how =
-                "no anomaly was found: the transactions probably break the rule also one after the other".to_owned();
-            let last = history.commits.iter().rev().filter_map(|(_, attempt)| *attempt);
-            (String::new(), how, last.take(MAX_SHOWN - named.len().min(MAX_SHOWN)).collect())
-        }
+        None => (String::new(), (!run.is_small()).then(|| ADVICE.to_owned()), Vec::new()),
     };
-    if by != " by" {
-        shown.extend(named.iter().take(MAX_SHOWN));
+    if run.is_small() || cause.is_empty() {
+        shown = run.blame(|transaction| is_named(transaction.id));
+    } else if by != " by" {
+        shown.extend(named.iter().take(MAX_SHOWN).map(|attempt| attempt.id));
     }
-    shown.sort_by_key(|attempt| attempt.id);
-    shown.dedup_by_key(|attempt| attempt.id);
-    let lines = [vec![how], history.interleave(&shown)].concat();
-    Explanation { cause, lines, operations: shown.iter().map(|attempt| attempt.id).collect() }
+    shown.sort_unstable();
+    shown.dedup();
+    Explanation { cause, lines: how.into_iter().chain(run.lines(&shown)).collect(), operations: shown }
 }
 
 impl<'a> History<'a> {
@@ -151,7 +142,8 @@ impl<'a> History<'a> {
                     || seen.is_empty() && other.transcript.statements.iter().flat_map(queries_in).any(reads_own)
             };
             let (name, how) = if missed.iter().any(reads_common) {
-                ("a lost update", format!("T{id} read a row before T{that} changed it, and then wrote that row"))
+                let how = format!("T{id} read a row before T{that} changed it, and then wrote that row");
+                (if self.builds_on(attempt, index, &common) { "a stale check" } else { "a lost update" }, how)
             } else if own.is_some_and(is_missed) {
                 (
                     "a write skew",
@@ -169,6 +161,15 @@ impl<'a> History<'a> {
             return Some(Anomaly { name, how, attempts: vec![other, attempt] });
         }
         None
+    }
+
+    /// Whether what an attempt writes to these rows depends on the commit at this index, as with `SET used = used + 1`. That commit
+    /// is then not lost.
+    fn builds_on(&self, attempt: &Attempt<'_>, index: u64, rows: &[Vec<u8>]) -> bool {
+        let statements: Vec<Prepared> = attempt.transcript.statements.iter().flat_map(queries_in).collect();
+        let [before, after] = [index - 1, index]
+            .map(|position| self.replica.scratch(position, attempt.invoke).values_written(&statements, rows));
+        before.zip(after).is_some_and(|(before, after)| before != after)
     }
 
     /// An ending that is no anomaly of isolation, but that the application may not expect.
@@ -207,24 +208,9 @@ impl<'a> History<'a> {
         queries
     }
 
-    /// The statements and the commits of some attempts, in the order of time.
-    fn interleave(&self, attempts: &[&Attempt<'_>]) -> Vec<String> {
-        let (mut heads, mut steps) = (Vec::new(), Vec::new());
-        for attempt @ Attempt { id, client, name, transcript, .. } in attempts {
-            let retry = if transcript.attempt > 0 { format!(", retry {}", transcript.attempt) } else { String::new() };
-            heads.push(format!("  T{id} is {} of client {client} (serial {}{retry})", quoted(name), transcript.serial));
-            steps.extend(transcript.statements.iter().map(|sent| (sent.at, *id, sent.to_string())));
-            let is_unseen =
-                |logged: &&Logged| transcript.statements.iter().all(|it| it.committed != Some(logged.entry.index));
-            let unseen = self.commits_of(attempt).filter(is_unseen);
-            steps.extend(unseen.map(|logged| (logged.at_ns, *id, "(the cluster commits it)".to_owned())));
-        }
-        steps.sort();
-        let width = attempts.iter().map(|attempt| attempt.id.to_string().len()).max().unwrap_or(0);
-        let line = |(ns, id, text): (u64, u64, String)| {
-            format!("  {}.{:06} s  T{id:<width$}  {text}", ns / 1_000_000_000, ns / 1_000 % 1_000_000)
-        };
-        heads.into_iter().chain(steps.into_iter().map(line)).collect()
+    pub fn interleaving(&self) -> Interleaving {
+        let transaction = |attempt: &Attempt<'_>| attempt.transaction(&self.commits_of(attempt).collect::<Vec<_>>());
+        Interleaving { transactions: self.attempts.iter().filter_map(transaction).collect() }
     }
 }
 

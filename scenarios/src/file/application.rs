@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -86,55 +86,69 @@ pub enum IsolationLevel {
 
 /// What is derived from an application once, and shared by all its universes. It takes no part in comparisons.
 #[derive(Clone, Default)]
-pub(super) struct Cache(OnceLock<std::sync::Arc<Result<Loaded, Mistake>>>);
+pub(super) struct Cache {
+    parsed: OnceLock<Arc<Result<Parsed, Mistake>>>,
+    /// Only a run on Orrery needs it, and only then must Orrery know all the SQL.
+    image: OnceLock<Arc<Result<Image, Mistake>>>,
+}
 
-pub(super) struct Loaded {
+pub(super) struct Parsed {
     /// In the order of the transactions.
     pub scripts: Vec<Script>,
     /// The same. The names of operations are static, so these few bytes are never freed.
     pub names: Vec<&'static str>,
     /// The lines of the scripts that plainly write, like `shop.toml:12`.
     pub writes: Vec<String>,
-    pub image: Image,
 }
 
 impl Application {
     /// Of the B+ tree in its [files](Self::files), in bytes.
     pub const PAGE_SIZE: u32 = 4_096;
 
-    /// Parses the scripts, runs the setup, and tries the invariants. Only the first call does any work.
-    pub(super) fn load(&self) -> Result<&Loaded, Mistake> {
-        let load = || {
-            // A thread of its own has the default knobs, and its probes count for no universe.
-            let thread = std::thread::Builder::new().stack_size(STACK);
-            std::thread::scope(|scope| {
-                let loading =
-                    thread.spawn_scoped(scope, || self.load_here()).expect("the machine has room for a thread");
-                loading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).into()
-            })
-        };
-        self.loaded.0.get_or_init(load).as_ref().as_ref().map_err(Mistake::clone)
+    /// Parses the scripts, and checks all that holds on any database. Only the first call does any work.
+    pub(super) fn parse(&self) -> Result<&Parsed, Mistake> {
+        once(&self.loaded.parsed, || {
+            let sources = || self.transactions.iter().map(|transaction| &transaction.script);
+            let parse = |source: &Source| Script::parse(&source.text).map_err(|flaw| source.mistake(flaw));
+            let scripts = sources().map(parse).collect::<Result<Vec<_>, _>>()?;
+            let mut writes = Vec::new();
+            for (script, source) in scripts.iter().zip(sources()) {
+                script::check_variables(script, &scripts, &self.given()).map_err(|flaw| source.mistake(flaw))?;
+                writes.extend(script::writes(script).map(|at| source.name_line(at)));
+            }
+            self.setup
+                .iter()
+                .try_for_each(|source| setup::check_commands(source).map_err(|flaw| source.mistake(flaw)))?;
+            let names = self.transactions.iter().map(|transaction| &*transaction.name.clone().leak()).collect();
+            Ok(Parsed { scripts, names, writes })
+        })
     }
 
-    fn load_here(&self) -> Result<Loaded, Mistake> {
-        let sources = || self.transactions.iter().map(|transaction| &transaction.script);
-        let parse = |source: &Source| Script::parse(&source.text).map_err(|flaw| source.mistake(flaw));
-        let scripts = sources().map(parse).collect::<Result<Vec<_>, _>>()?;
+    /// Lets Orrery parse the SQL of the scripts, run the setup, and try the invariants. Only the first call does any work.
+    pub(super) fn load(&self) -> Result<&Image, Mistake> {
+        once(&self.loaded.image, || {
+            for (script, Transaction { script: source, .. }) in self.parse()?.scripts.iter().zip(&self.transactions) {
+                script::check_sql(script, &self.given()).map_err(|flaw| source.mistake(flaw))?;
+            }
+            let image = setup::run(&self.setup)?;
+            super::rules::check(self, &image)?;
+            Ok(image)
+        })
+    }
+
+    pub(super) fn parsed(&self) -> &Parsed {
+        self.parse().expect("the scenario is valid")
+    }
+
+    pub(super) fn image(&self) -> &Image {
+        self.load().expect("the scenario is valid")
+    }
+
+    /// The variables that each script finds at its start, with stand-ins for those of an attempt.
+    fn given(&self) -> Variables {
         let mut given = self.first_variables();
         given.extend(OF_ATTEMPT.map(|name| (name.to_owned(), Value::Int(1))));
-        let mut writes = Vec::new();
-        for (script, source) in scripts.iter().zip(sources()) {
-            script::check(script, &scripts, &given).map_err(|flaw| source.mistake(flaw))?;
-            writes.extend(script::writes(script).map(|at| source.name_line(at)));
-        }
-        let image = setup::run(&self.setup)?;
-        super::rules::check(self, &image)?;
-        let names = self.transactions.iter().map(|transaction| &*transaction.name.clone().leak()).collect();
-        Ok(Loaded { scripts, names, writes, image })
-    }
-
-    pub(super) fn loaded(&self) -> &Loaded {
-        self.load().expect("the scenario is valid")
+        given
     }
 
     /// The variables with which a client starts.
@@ -146,7 +160,7 @@ impl Application {
 
     /// Whether it has an invariant or an assertion.
     pub(super) fn has_rules(&self) -> bool {
-        let mut commands = self.loaded().scripts.iter().flat_map(|script| &script.commands);
+        let mut commands = self.parsed().scripts.iter().flat_map(|script| &script.commands);
         !self.invariants.is_empty() || commands.any(|(command, _)| matches!(command, Command::Assert(_)))
     }
 
@@ -156,17 +170,18 @@ impl Application {
 
     /// The files with which each node starts, by their paths: a log with the setup, and a B+ tree that has applied it.
     pub fn files(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        self.loaded().image.files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice()))
+        self.image().files.iter().map(|(path, bytes)| (path.as_str(), bytes.as_slice()))
     }
 
     /// The index and the term of the setup's last entry.
     pub fn end_of_setup(&self) -> (u64, u64) {
-        self.loaded().image.end
+        self.image().end
     }
 
     /// Whether the setup is too large to be read or applied again in each universe. The log then begins after it.
     pub fn is_large(&self) -> bool {
-        self.loaded().image.is_large
+        // A real server may be given a setup that Orrery refuses.
+        self.load().is_ok_and(|image| image.is_large)
     }
 
     /// Checks an application from a trace. An error holds the reason.
@@ -174,16 +189,21 @@ impl Application {
         if self.transactions.iter().all(|transaction| transaction.weight == 0) {
             return Err("no transaction has a weight above 0".to_owned());
         }
+        self.validate_without_sql()?;
+        self.load().map(drop).map_err(|mistake| mistake.to_string())
+    }
+
+    pub(super) fn validate_without_sql(&self) -> Result<(), String> {
         if self.retries > MAX_RETRIES {
             return Err(format!("{} retries are more than {MAX_RETRIES}", self.retries));
         }
-        self.load().map(drop).map_err(|mistake| mistake.to_string())
+        self.parse().map(drop).map_err(|mistake| mistake.to_string())
     }
 
     /// Checks an operation from a trace. An error holds the reason.
     pub(crate) fn accepts(&self, name: &str, values: &[i64]) -> Result<(), String> {
         let position = self.position_of(name).ok_or_else(|| format!("there is no transaction {}", quoted(name)))?;
-        match self.loaded().scripts[position].randoms {
+        match self.parsed().scripts[position].randoms {
             wanted if wanted == values.len() => Ok(()),
             wanted => Err(format!("{} draws {wanted} values, and not {}", quoted(name), values.len())),
         }
@@ -202,9 +222,35 @@ impl Application {
     }
 }
 
+/// Fills a cache on a thread of its own, which has the default knobs, and whose probes count for no universe.
+fn once<T: Send>(
+    cache: &OnceLock<Arc<Result<T, Mistake>>>,
+    work: impl FnOnce() -> Result<T, Mistake> + Send,
+) -> Result<&T, Mistake> {
+    let on_new_thread = || {
+        let thread = std::thread::Builder::new().stack_size(STACK);
+        std::thread::scope(|scope| {
+            let working = thread.spawn_scoped(scope, work).expect("the machine has room for a thread");
+            working.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).into()
+        })
+    };
+    cache.get_or_init(on_new_thread).as_ref().as_ref().map_err(Mistake::clone)
+}
+
+impl Invariant {
+    pub fn asks_told(&self) -> bool {
+        self.query.text.to_ascii_lowercase().contains("sim.told")
+    }
+}
+
 impl IsolationLevel {
     /// From the weakest to the strongest.
     pub const ALL: &[Self] = &[Self::ReadCommitted, Self::Snapshot, Self::Serializable];
+
+    /// Its name in PostgreSQL.
+    pub fn in_sql(self) -> &'static str {
+        if self == Self::Snapshot { "repeatable read" } else { self.name() }
+    }
 
     fn name(self) -> &'static str {
         match self {

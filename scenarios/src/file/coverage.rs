@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use engine::sql::client::begins_with;
+
 use super::application::Application;
 use super::rules;
 use super::script::Command;
@@ -19,6 +21,10 @@ pub struct Coverage {
     pub writes: Option<u64>,
     /// Whether all rules are assertions, and no client has reached one.
     pub misses_all_rules: bool,
+    /// How many statements have waited for a lock. Orrery runs these again as a whole, and PostgreSQL goes on where they stood.
+    pub lock_waits: u64,
+    /// How many statements have built an index concurrently. Only in PostgreSQL do they wait for all older snapshots.
+    pub concurrent_indexes: u64,
 }
 
 impl Coverage {
@@ -28,7 +34,7 @@ impl Coverage {
     pub const RULES: &str = "your rules";
 
     pub fn of(application: &Application, recorder: &Recorder) -> Self {
-        let loaded = application.loaded();
+        let loaded = application.parsed();
         let attempts = rules::attempts(recorder);
         let mut lines_not_run = Vec::new();
         for (transaction, script) in application.transactions.iter().zip(&loaded.scripts) {
@@ -42,9 +48,16 @@ impl Coverage {
         }
         lines_not_run.dedup();
         let statements = attempts.iter().flat_map(|attempt| &attempt.transcript.statements);
-        let commits = statements.filter(|sent| sent.committed.is_some()).count();
+        let commits = statements.clone().filter(|sent| sent.committed.is_some()).count();
+        let builds_index = |sql: &str| {
+            ["CREATE INDEX CONCURRENTLY", "CREATE UNIQUE INDEX CONCURRENTLY"]
+                .iter()
+                .any(|words| begins_with(sql, words))
+        };
         Self {
             lines_not_run,
+            lock_waits: statements.clone().filter(|sent| !sent.waited_for.is_empty()).count() as u64,
+            concurrent_indexes: statements.filter(|sent| builds_index(&sent.sql)).count() as u64,
             writes: (!loaded.writes.is_empty()).then_some(commits as u64),
             misses_all_rules: application.has_rules() && application.invariants.is_empty() && recorder.compared == 0,
         }

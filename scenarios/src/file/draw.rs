@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use sim_hardware::draw::{Dice, Draw as _, below};
 
 use super::application::{Application, IsolationLevel};
@@ -30,6 +31,18 @@ const LEAST_TIMEOUT_MS: u32 = 1_000;
 
 /// The clients go on for this long after the last fault of the file.
 const AFTERMATH_US: u64 = 500_000;
+
+/// A script with its random values, or a worker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Call {
+    pub name: String,
+    /// Numbers the calls of all clients, from 1.
+    pub serial: u64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<i64>,
+}
 
 /// The least size that the faults of a file need.
 #[derive(Clone, Copy, Default)]
@@ -107,6 +120,22 @@ impl ScenarioFile {
         }
     }
 
+    /// Draws a call for each of these clients, for a real server. With workers, client `n` gets the `n`-th of all their copies.
+    pub fn draw_calls(&self, seed: u64, clients: impl Iterator<Item = u32>) -> Vec<Call> {
+        let dice = &mut Dice::of([seed, DICE, 2, 0]);
+        let (hot_percent, hot_spot) = ([0, 50, 90, 90][below(dice, 4) as usize], dice.draw());
+        let copies: Vec<_> =
+            self.workers.iter().flat_map(|it| std::iter::repeat_n(&it.name, it.count as usize)).collect();
+        let call = |(serial, client): (u64, u32)| {
+            if let Some(name) = copies.get(client as usize - 1) {
+                return Call { name: (*name).clone(), serial, values: Vec::new() };
+            }
+            let hot_spot = (below(dice, 100) < hot_percent).then_some(hot_spot);
+            Call { serial, ..call(&self.application, client, hot_spot, dice) }
+        };
+        (1..).zip(clients).map(call).collect()
+    }
+
     pub(crate) fn add_faults(&self, scenario: &mut Scenario) {
         scenario.faults.extend(self.faults.iter().cloned());
         // The sort is stable, so faults of the same moment stay in their order.
@@ -115,7 +144,7 @@ impl ScenarioFile {
 }
 
 /// Keeps a universe from copying the data of a large setup, which would take most of its time.
-fn spare_data(scenario: &mut Scenario, overrides: &Overrides) {
+pub(super) fn spare_data(scenario: &mut Scenario, overrides: &Overrides) {
     let (page_size, replacement) = (Application::PAGE_SIZE, Replacement::Clock);
     scenario.engine.storage = StorageOptions::BTree { page_size, pages: 4_096, replacement, log_bytes: 1 << 20 };
     // A node that is behind gets entries, and no snapshot.
@@ -150,17 +179,23 @@ fn pace(scenario: &mut Scenario, horizon_us: u64, dice: &mut Dice) {
 /// Draws a transaction by its weight, and its random values. Its serial is set later.
 pub(crate) fn operation(application: &Application, choices: &mut Choices<'_>) -> Operation {
     let dice = &mut Dice::of([choices.below(1 << 32), choices.client.into(), choices.step as u64, 0]);
+    let Call { name, serial, values } = call(application, choices.client, choices.hot_spot(), dice);
+    Operation::Run { name, serial, values }
+}
+
+/// Calls with the same `hot_spot` share a few values.
+fn call(application: &Application, client: u32, hot_spot: Option<u64>, dice: &mut Dice) -> Call {
     let mut left = below(dice, application.transactions.iter().map(|it| u64::from(it.weight)).sum());
     let mut weights = application.transactions.iter().map(|it| u64::from(it.weight));
     let position = weights.position(|weight| left.checked_sub(weight).inspect(|rest| left = *rest).is_none());
     let position = position.expect("a transaction has a weight");
-    let script = &application.loaded().scripts[position];
+    let script = &application.parsed().scripts[position];
     let mut variables = application.first_variables();
-    variables.insert("client_id".to_owned(), Value::Int(choices.client.into()));
+    variables.insert("client_id".to_owned(), Value::Int(client.into()));
     let own: Vec<i64> = (0..script.randoms).map(|_| dice.draw().cast_signed()).collect();
     let mut values = own.clone();
     let ranges = script.settle(variables.clone(), &mut values);
-    if let Some(hot) = choices.hot_spot().filter(|_| application.hot_spots) {
+    if let Some(hot) = hot_spot.filter(|_| application.hot_spots) {
         // Few seeds give few values. Each call takes the next one, or a transfer would always be from an account to itself.
         let count = SHARED_VALUES.max(script.randoms as u64);
         let first = below(dice, count);
@@ -171,5 +206,5 @@ pub(crate) fn operation(application: &Application, choices: &mut Choices<'_>) ->
         values = (0..script.randoms).map(seed).collect();
         script.settle(variables, &mut values);
     }
-    Operation::Run { name: application.transactions[position].name.clone(), serial: 0, values }
+    Call { name: application.transactions[position].name.clone(), serial: 0, values }
 }

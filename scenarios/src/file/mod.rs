@@ -6,12 +6,14 @@
 //!
 //! | module | what it does |
 //! | --- | --- |
-//! | `read`, `faults`, [`table`], `source` | read the file, and point at its mistakes |
+//! | `read`, `faults`, `workers`, [`table`], `source` | read the file, and point at its mistakes |
 //! | `script` | parses and evaluates the language of pgbench |
 //! | `setup` | runs the setup once, and keeps the files with which all nodes start |
 //! | `draw` | draws the values and the pauses of the clients |
 //! | `run`, `transcript` | run a script as a client, and keep what the client saw |
 //! | `replica`, `rules`, `anomaly` | evaluate the invariants on the committed log, and explain a broken one |
+//! | [`interleaving`], [`serial_orders`] | list the statements of a run on any database, and test whether they are a race |
+//! | `repair`, [`export`] | play a story with an edited file or in a serial order, and write it as a script for psql |
 //! | `coverage` | tells which lines, writes and rules a run has reached |
 //! | [`real`] | runs the setup and the invariants on a real database |
 //!
@@ -22,26 +24,34 @@ mod anomaly;
 mod application;
 mod coverage;
 pub(crate) mod draw;
+pub mod export;
 mod faults;
+pub mod interleaving;
 mod read;
 pub mod real;
+mod repair;
 mod replica;
 mod rules;
 pub(crate) mod run;
 mod script;
+pub mod serial_orders;
 mod setup;
 mod source;
 pub mod table;
 pub(crate) mod transcript;
+mod workers;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::application::{Application, IsolationLevel, MAX_STATEMENT_STEPS};
 pub use self::coverage::Coverage;
+pub use self::draw::Call;
 pub use self::faults::{actions, parse_duration, parse_fault};
+pub use self::repair::in_order;
 pub use self::replica::{Logged, Replica};
-pub use self::rules::{Objection, ObjectionKind, judge, judge_and_count};
+pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, judge_and_count, slug};
 pub use self::source::{Mistake, quoted, suggest};
+pub use self::workers::Worker;
 use crate::faults::{Fault, FaultChoice};
 
 /// What the clock of a node without skew says when a run begins, in milliseconds since 1970.
@@ -65,6 +75,11 @@ pub struct ScenarioFile {
     isolation: Option<IsolationLevel>,
     random_faults: Option<FaultChoice>,
     faults: Vec<Fault>,
+    /// The command that creates the tables of an application, before the setup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    migration: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    workers: Vec<Worker>,
 }
 
 impl ScenarioFile {
@@ -72,17 +87,31 @@ impl ScenarioFile {
         &self.path
     }
 
-    /// Whether the file has an invariant or an assertion.
+    /// Whether the file has an invariant, an assertion, or a worker with an exit code.
     pub fn has_rules(&self) -> bool {
-        self.application.has_rules()
+        self.application.has_rules() || !self.workers.is_empty()
     }
 
     /// The lines of the scripts that are meant to change rows, like `shop.toml:12`.
     pub fn writes(&self) -> &[String] {
-        &self.application.loaded().writes
+        &self.application.parsed().writes
     }
 
-    pub(crate) fn application(&self) -> &std::sync::Arc<Application> {
+    pub fn workers(&self) -> &[Worker] {
+        &self.workers
+    }
+
+    /// Whether it runs commands of the shell: a migration, or workers.
+    pub fn has_commands(&self) -> bool {
+        self.migration.is_some() || !self.workers.is_empty()
+    }
+
+    /// The migration, and then those of the workers.
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        self.migration.iter().chain(self.workers.iter().map(|worker| &worker.command)).map(String::as_str)
+    }
+
+    pub fn application(&self) -> &std::sync::Arc<Application> {
         &self.application
     }
 

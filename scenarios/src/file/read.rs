@@ -9,11 +9,11 @@ use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT,
 use super::script::is_name;
 use super::source::{Flaw, Mistake, Source};
 use super::table::{Item, Table, syntax_error};
-use super::{ScenarioFile, faults};
+use super::{ScenarioFile, faults, workers};
 use crate::faults::FaultChoice;
 use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
 
-const KEYS: [&str; 17] = [
+const KEYS: [&str; 19] = [
     "nodes",
     "clients",
     "ops",
@@ -31,6 +31,8 @@ const KEYS: [&str; 17] = [
     "transaction",
     "invariant",
     "fault",
+    "migrate",
+    "worker",
 ];
 
 const DEFAULT_RETRIES: u32 = 10;
@@ -42,22 +44,42 @@ impl ScenarioFile {
     /// Reads the content of the file at `path`, runs its setup, and checks its scripts and invariants. `open` gets the name of
     /// each further file. It returns the path and the content of that file, or why it cannot be read.
     pub fn read(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
-        let source = Source::of_file(path, content);
-        let file = Reader { source: &source, open }.file().map_err(|flaw| source.mistake(flaw))?;
+        let file = Reader { source: &Source::of_file(path, content), open, allows_commands: false }.read()?;
         file.application.load()?;
         Ok(file)
+    }
+
+    /// Like [`read`](Self::read), for a real server, which alone decides what SQL is valid. The file may have
+    /// [commands](Self::commands).
+    pub fn read_for_server(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
+        Reader { source: &Source::of_file(path, content), open, allows_commands: true }.read()
     }
 }
 
 struct Reader<'a> {
     source: &'a Source,
     open: Open<'a>,
+    allows_commands: bool,
 }
 
 impl Reader<'_> {
+    fn read(&self) -> Result<ScenarioFile, Mistake> {
+        let file = self.file().map_err(|flaw| self.source.mistake(flaw))?;
+        file.application.parse()?;
+        Ok(file)
+    }
+
     fn file(&self) -> Result<ScenarioFile, Flaw> {
         let document = DeTable::parse(&self.source.text).map_err(|error| syntax_error(&error))?;
         let top = Table::new(0, document.get_ref(), &KEYS, &KEYS)?;
+        if let Some(item) = ["migrate", "worker"].iter().find_map(|key| top.items.get(key))
+            && !self.allows_commands
+        {
+            let message = format!("`{}` runs a program, and programs need a real database", item.key);
+            return Err(item.flaw(message, "add --on postgres"));
+        }
+        let mut names = BTreeSet::new();
+        let workers = workers::read(&top, |table| name(table, "worker", &mut names))?;
         let nodes = top.get("nodes", |item| item.number(1..=MAX_NODES.into()))?.map(|nodes| nodes as u8);
         let clients = top.get("clients", |item| item.number(1..=MAX_CLIENTS))?;
         let duration_us = top.get("duration", |item| item.duration(crate::Overrides::DURATIONS_US))?;
@@ -78,11 +100,13 @@ impl Reader<'_> {
             isolation: top.get("isolation", isolation)?,
             random_faults: top.get("faults", random_faults)?,
             faults: all(&top, "fault").into_iter().map(fault).collect::<Result<_, _>>()?,
-            application: Arc::new(self.application(&top)?),
+            application: Arc::new(self.application(&top, !workers.is_empty())?),
+            migration: top.get("migrate", workers::command)?,
+            workers,
         })
     }
 
-    fn application(&self, top: &Table<'_>) -> Result<Application, Flaw> {
+    fn application(&self, top: &Table<'_>, has_workers: bool) -> Result<Application, Flaw> {
         let of_files = all(top, "setup_files").into_iter().map(|item| self.other_file(item));
         let setup =
             of_files.chain(all(top, "setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
@@ -96,7 +120,7 @@ impl Reader<'_> {
                 script: if script.key == "file" { self.other_file(script)? } else { self.inline(script)? },
             });
         }
-        if transactions.iter().all(|transaction| transaction.weight == 0) {
+        if !has_workers && transactions.iter().all(|transaction| transaction.weight == 0) {
             let suggestion = "add a [[transaction]] with a name and a script; `sim new` writes an example";
             return Err(Flaw::new(0, "the file has no transaction with a weight above 0", suggestion));
         }
@@ -105,7 +129,12 @@ impl Reader<'_> {
             let table = item.table(&["name", "never", "finally"])?;
             let query = table.one_of("invariant", &["never", "finally"])?;
             let name = name(&table, "invariant", &mut names)?;
-            invariants.push(Invariant { name, is_final: query.key == "finally", query: self.inline(query)? });
+            let invariant = Invariant { name, is_final: query.key == "finally", query: self.inline(query)? };
+            if has_workers && invariant.asks_told() {
+                let advice = "let the workers check what they are told, and exit with an error";
+                return Err(query.flaw("`sim.told` has only what scripts were told", advice));
+            }
+            invariants.push(invariant);
         }
         let retry = top.get("retry", |item| item.list().into_iter().map(retry).collect())?;
         Ok(Application {

@@ -95,7 +95,7 @@ pub struct Replica {
 impl Replica {
     /// The state with which the nodes of a scenario start.
     pub fn of(scenario: &Scenario) -> Self {
-        let store = scenario.application().map(|application| application.loaded().image.store.clone());
+        let store = scenario.application().map(|application| application.image().store.clone());
         Self::of_store(scenario, store.unwrap_or_default()).expect(SOUND)
     }
 
@@ -162,6 +162,13 @@ impl Scratch<'_> {
             Failure::Sql(error) => error,
             Failure::Storage(error) => unreachable!("{SOUND}: {error}"),
         })
+    }
+
+    /// What some statements write to these keys. `None` if one of them fails.
+    pub fn values_written(mut self, statements: &[Prepared], keys: &[Vec<u8>]) -> Option<Vec<Option<Vec<u8>>>> {
+        statements.iter().try_for_each(|prepared| self.execute(prepared, &[]).map(drop)).ok()?;
+        let writes = self.txn.into_commit().writes.into_iter();
+        Some(writes.filter(|(key, _)| keys.contains(key)).map(|(_, value)| value).collect())
     }
 
     /// Whether a query looks at one of these keys.

@@ -10,10 +10,11 @@ use engine::sql::{self, Prepared, SqlState};
 
 use super::anomaly::{self, History, Suspect};
 use super::application::{Application, Invariant, MAX_STATEMENT_STEPS};
+use super::interleaving::{Interleaving, Origin, Statement, Transaction};
 use super::replica::{Logged, Replica};
 use super::setup::Image;
 use super::source::{Flaw, Mistake, quoted};
-use super::transcript::{Ending, Transcript};
+use super::transcript::{Ending, Sent, Transcript};
 use crate::client::Rows;
 use crate::recorder::Recorder;
 use crate::scenario::Scenario;
@@ -42,6 +43,8 @@ pub struct Objection {
     pub at_ns: Option<u64>,
     /// The ids of the operations that the evidence shows.
     pub operations: Vec<u64>,
+    /// The transactions that the rule itself names: that of an assertion, or those in a column `serial` of an invariant.
+    pub serials: Vec<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +66,44 @@ pub(super) struct Attempt<'a> {
     pub invoke: u64,
     pub complete: Option<u64>,
     pub transcript: &'a Transcript,
+}
+
+impl Attempt<'_> {
+    /// `None` if it has sent nothing. `commits` are the entries of the log that it has committed.
+    pub fn transaction(&self, commits: &[&Logged]) -> Option<Transaction> {
+        let Transcript { serial, attempt, session, statements: sent, .. } = self.transcript;
+        let origin = Origin {
+            client: self.client,
+            name: self.name.to_owned(),
+            serial: *serial,
+            part: *attempt,
+            is_worker: false,
+        };
+        let statement = |sent: &Sent| Statement {
+            origin: origin.clone(),
+            connection: *session,
+            sql: sent.sql.clone(),
+            sent_ns: sent.at,
+            reply: sent.reply.clone(),
+            waited_for: sent.waited_for.clone(),
+            unseen_commit_ns: None,
+        };
+        let mut statements: Vec<Statement> = sent.iter().map(statement).collect();
+        // A session ends when it gets no answer, so only its last statement can have committed unseen.
+        let unseen = commits.iter().find(|logged| sent.iter().all(|it| it.committed != Some(logged.entry.index)));
+        statements.last_mut()?.unseen_commit_ns = unseen.map(|logged| logged.at_ns);
+        Some(Transaction { id: self.id, origin, statements })
+    }
+}
+
+/// The statements of a run of a scenario file. Without its committed log, it lacks the commits that no client was told of.
+pub fn interleaving_of(scenario: &Scenario, recorder: &Recorder, log: &[Logged]) -> Interleaving {
+    let attempts = attempts(recorder);
+    let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
+    for logged in log {
+        history.apply(logged);
+    }
+    history.interleaving()
 }
 
 /// Tries each invariant on the tables of the setup.
@@ -104,7 +145,7 @@ pub fn judge_and_count(
             *comparisons += 1;
             match evaluate(&history.replica, invariant, &attempts, time) {
                 Ok(rows) if rows.rows.is_empty() => {}
-                result => return Err(broken(history, invariant, result, at_ns)),
+                result => return Err(broken(history, invariant, &result, at_ns)),
             }
         }
         Ok(())
@@ -183,11 +224,13 @@ pub(super) fn told(attempts: &[Attempt<'_>], at_ns: u64) -> String {
 fn broken(
     history: &History<'_>,
     invariant: &Invariant,
-    result: Result<Rows, sql::Error>,
+    result: &Result<Rows, sql::Error>,
     at_ns: Option<u64>,
 ) -> Objection {
-    let plain = objection_to(invariant, &result, at_ns);
-    let Ok(rows) = result else { return plain };
+    let plain = objection_to(invariant, result, at_ns);
+    if result.is_err() {
+        return plain;
+    }
     let because = |cause: &str| Objection { message: format!("{}{cause}", plain.message), ..plain.clone() };
     if at_ns == Some(0) {
         return because(" by the setup, before any transaction");
@@ -195,7 +238,7 @@ fn broken(
     let suspect = match (at_ns, history.commits.last()) {
         (Some(_), Some((_, Some(attempt)))) => Suspect::Attempt(attempt),
         (Some(_), _) => return because(" by a statement of a visitor"),
-        (None, _) => Suspect::Rows(&rows),
+        (None, _) => Suspect::Serials(&plain.serials),
     };
     let explanation = anomaly::explain(history, suspect);
     let when = if at_ns.is_some() { "" } else { " in the end" };
@@ -221,7 +264,13 @@ pub(super) fn objection_to(invariant: &Invariant, result: &Result<Rows, sql::Err
             (name, format!("{rule} is broken"), evidence)
         }
     };
-    Objection { kind: ObjectionKind::Invariant, name, message, evidence, at_ns, operations: Vec::new() }
+    let serials = result.as_ref().map(serials_in).unwrap_or_default();
+    Objection { kind: ObjectionKind::Invariant, name, message, evidence, at_ns, operations: Vec::new(), serials }
+}
+
+fn serials_in(rows: &Rows) -> Vec<u64> {
+    let column = rows.columns.iter().position(|name| name == "serial");
+    rows.rows.iter().filter_map(|row| row[column?].as_ref()?.parse().ok()).collect()
 }
 
 fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
@@ -237,6 +286,7 @@ fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
         evidence: [vec![format!("{place}: {condition}{with}")], explanation.lines].concat(),
         at_ns: attempt.complete,
         operations: explanation.operations,
+        serials: vec![attempt.transcript.serial],
     }
 }
 
@@ -263,6 +313,7 @@ pub(super) fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
             evidence,
             at_ns: None,
             operations: Vec::new(),
+            serials: Vec::new(),
         })
     };
     if all.iter().any(|ending| ending.is_endless()) {
@@ -301,7 +352,7 @@ pub(super) fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
 }
 
 /// A name as a part of a signature, like `no-seat-is-sold-twice`.
-pub(super) fn slug(name: &str) -> String {
+pub fn slug(name: &str) -> String {
     let words: Vec<&str> = name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
     if words.is_empty() { "unnamed".to_owned() } else { words.join("-").to_lowercase() }
 }

@@ -9,6 +9,7 @@ use engine::sql::SqlState;
 use checkers::history::Outcome;
 
 use super::application::{Application, OF_ATTEMPT};
+use super::interleaving::Reply;
 use super::script::{Capture, Command, Expression, Script, Value, Variables, substitute};
 use super::source::Source;
 use super::transcript::{Ending, Sent, Transcript};
@@ -36,7 +37,7 @@ pub(crate) async fn perform<C: Client>(
         return;
     }
     let position = application.position_of(name).expect("the scenario is valid");
-    let (loaded, source) = (application.loaded(), &application.transactions[position].script);
+    let (loaded, source) = (application.parsed(), &application.transactions[position].script);
     let before = session.memory.variables.take().unwrap_or_else(|| application.first_variables());
     for attempt in 0.. {
         let id = session.client.open_session().await;
@@ -152,18 +153,15 @@ impl<C: Client> Run<'_, '_, C> {
 
     async fn send(&mut self, sql: String) -> Result<Vec<Rows>, Failure> {
         let at = self.session.client.now();
-        self.transcript().statements.push(Sent { sql: sql.clone(), at, answer: None, snapshot: None, committed: None });
+        self.transcript().statements.push(Sent { sql: sql.clone(), at, ..Sent::default() });
         let answer = self.session.client.send(&sql).await;
         self.is_in_transaction = answer.is_in_transaction;
         let record = self.session.record();
         (record.snapshot, record.commit) = (record.snapshot.or(answer.snapshot), answer.committed.or(record.commit));
+        let reply = Reply::new(self.session.client.now(), &answer.result, answer.is_in_transaction == Some(true));
         let sent = self.transcript().statements.last_mut().expect("the statement is on record");
         (sent.snapshot, sent.committed) = (answer.snapshot, answer.committed);
-        sent.answer = Some(match &answer.result {
-            Ok(results) => results.last().map(ToString::to_string).unwrap_or_default(),
-            Err(Failure::Failed(error)) => format!("error {}: {}", error.state.code(), error.message),
-            Err(Failure::Unknown { .. }) => "the connection is lost".to_owned(),
-        });
+        (sent.reply, sent.waited_for) = (Some(reply), answer.waited_for);
         answer.result
     }
 
@@ -219,7 +217,7 @@ impl<C: Client> Run<'_, '_, C> {
         (transcript.ending, transcript.is_retried) = (Some(ending), is_retried);
         if is_open {
             // The answer does not matter: a lost connection rolls back too.
-            self.session.client.send("ROLLBACK").await;
+            _ = self.send("ROLLBACK".to_owned()).await;
         }
     }
 }

@@ -243,6 +243,13 @@ fn read_files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
     files
 }
 
+/// Checks that a setup can be cut into statements.
+pub(super) fn check_commands(source: &Source) -> Result<(), Flaw> {
+    let mut rest = 0;
+    while next_statement(&source.text, &mut rest)?.is_some() {}
+    Ok(())
+}
+
 /// A statement of a setup.
 pub(super) struct Statement<'a> {
     /// Its first byte in the script.

@@ -67,7 +67,10 @@ impl Flaw {
         let within = error.position.map_or_else(|| first_word(sql), |position| offset_of(sql, position));
         let detail = error.field(sql::Field::Context).or(error.field(sql::Field::Detail));
         let detail = detail.map_or(String::new(), |detail| format!(" ({detail})"));
-        let otherwise = || "correct the statement: docs/database/limits.md lists the SQL that Orrery lacks".to_owned();
+        let otherwise = || {
+            "correct the statement, or add --on postgres if it is SQL that Orrery lacks (docs/database/limits.md)"
+                .to_owned()
+        };
         let message = format!("error {}: {}{detail}", error.state.code(), error.message);
         Self::new(at + within, message, error.hint.clone().unwrap_or_else(otherwise))
     }

@@ -5,6 +5,7 @@ use std::fmt;
 use engine::sql::{Error, SqlState};
 
 use super::application::Retry;
+use super::interleaving::Reply;
 use crate::client::Rows;
 
 /// How many rows of a result the texts show.
@@ -29,13 +30,15 @@ pub(crate) struct Transcript {
 }
 
 /// A statement with its values.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sent {
     pub sql: String,
     /// In nanoseconds.
     pub at: u64,
-    /// In words. `None` until it comes.
-    pub answer: Option<String>,
+    /// `None` until it comes.
+    pub reply: Option<Reply>,
+    /// The sessions whose locks it has waited for.
+    pub waited_for: Vec<u64>,
     /// The log index at which it has read.
     pub snapshot: Option<u64>,
     /// The log index at which it has committed.
@@ -99,16 +102,6 @@ impl Ending {
             Self::Error { place, error, is_expected: false } => Some((place, error.to_string())),
             Self::Aborted { place, reason } => Some((place, reason.clone())),
             _ => None,
-        }
-    }
-}
-
-impl fmt::Display for Sent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lines: Vec<&str> = self.sql.trim_end_matches(';').lines().map(str::trim).collect();
-        match self.answer.as_deref() {
-            Some(answer) if answer.eq_ignore_ascii_case(lines.concat().trim()) => f.write_str(answer),
-            answer => write!(f, "{} → {}", lines.join(" ").trim(), answer.unwrap_or("no answer")),
         }
     }
 }

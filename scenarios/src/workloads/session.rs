@@ -58,7 +58,7 @@ impl<'a, C: Client> Session<'a, C> {
     }
 
     /// `position` is the newest log index that the client knows so far.
-    pub(super) fn new(client: &'a mut C, recorder: &'a mut Recorder, position: u64) -> Self {
+    pub(crate) fn new(client: &'a mut C, recorder: &'a mut Recorder, position: u64) -> Self {
         Self { client, recorder, seen: BTreeMap::new(), position, values: 0, memory: Memory::default() }
     }
 

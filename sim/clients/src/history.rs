@@ -6,6 +6,7 @@
 use std::io::Write as _;
 
 use checkers::history::Outcome;
+use scenarios::file::interleaving::{Origin, Statement, with_answer};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -31,20 +32,35 @@ struct Line<'a> {
     value: &'a Value,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    statement: Option<&'a Statement>,
 }
 
 impl Event<'_> {
     pub fn invoke(&self, value: &Value) {
-        print(&Line { r#type: "invoke", event: self, value, error: None });
+        print(&Line { r#type: "invoke", event: self, value, error: None, statement: None });
+    }
+
+    pub fn invoke_statement(&self, statement: &Statement) {
+        let value = &statement.sql.trim().trim_end_matches(';').into();
+        print(&Line { r#type: "invoke", event: self, value, error: None, statement: Some(statement) });
+    }
+
+    pub fn complete_statement(&self, outcome: Outcome, statement: &Statement) {
+        let value = &with_answer(&statement.sql, statement.reply.as_ref()).into();
+        print(&Line { r#type: word_of(outcome), event: self, value, error: None, statement: Some(statement) });
     }
 
     pub fn complete(&self, outcome: Outcome, value: &Value, error: Option<&str>) {
-        let r#type = match outcome {
-            Outcome::Ok => "ok",
-            Outcome::Failed => "fail",
-            Outcome::Unknown => "info",
-        };
-        print(&Line { r#type, event: self, value, error });
+        print(&Line { r#type: word_of(outcome), event: self, value, error, statement: None });
+    }
+}
+
+fn word_of(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Ok => "ok",
+        Outcome::Failed => "fail",
+        Outcome::Unknown => "info",
     }
 }
 
@@ -63,7 +79,15 @@ pub(crate) enum Ruling {
         name: String,
         message: String,
         evidence: Vec<String>,
+        /// The transactions that the rule itself names.
+        #[serde(default)]
+        serials: Vec<u64>,
+        /// The transaction whose commit was the last one before the query.
+        #[serde(default)]
+        after: Option<Origin>,
     },
+    /// The rows of `sim.told`.
+    Told(String),
 }
 
 impl Ruling {

@@ -27,10 +27,11 @@ mod session;
 mod sql;
 mod workloads;
 
-pub use client::Client;
+pub use client::{Client, OwnServer};
 pub use error::Error;
 pub use judge::{Judge, Judgement, Operation, Symptom, Verdict};
 pub use options::{Options, Promise, Protocol, Reads, Workload};
 pub use phases::{Phase, main};
 pub use protocols::postgres;
-pub use sql::{complete, read_scenario};
+pub use sql::story::{Cut, Story, Turn};
+pub use sql::{complete, port_of, read_scenario, read_scenario_for_server};

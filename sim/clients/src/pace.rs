@@ -52,7 +52,7 @@ impl Pace {
     }
 
     /// Waits for the beginning of each burst of a session.
-    pub fn bursts(&self, session: u32) -> impl Iterator<Item = ()> {
+    fn bursts(&self, session: u32) -> impl Iterator<Item = ()> {
         let (mut dice, mut next) = (Dice::of([self.seed, DICE, 1, session.into()]), 0);
         std::iter::from_fn(move || {
             let now = self.began.elapsed();

@@ -1,5 +1,6 @@
 //! The client as a program: what it does before, during and after the faults.
 
+use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -25,8 +26,8 @@ const MAX_DURATION: Duration = Duration::from_hours(24);
 /// A session stays with a sound node for so many calls on average. The seed chooses.
 const CALLS_PER_VISIT: [u64; 3] = [3, 8, 50];
 
-/// Of the thread of a session, in bytes.
-const STACK: usize = 8 << 20;
+/// Of the thread of a session, in bytes. Parsing the deepest statement needs that much in a build without optimisation.
+const STACK: usize = 128 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -60,7 +61,7 @@ pub(crate) enum Stop {
     Mistake(String),
 }
 
-/// Runs the phase that [`Client::arguments`] has described, and prints its part of the history. Returns the exit code: 1 if the
+/// Runs the phase that [`Client::arguments`] has described, or else [`Client::input`] on standard input, and prints its part of the history. Returns the exit code: 1 if the
 /// database does not answer, and 2 for bad input. The reason is then one line on standard error.
 pub fn main(arguments: &[String]) -> u8 {
     let (code, reason) = match Job::read(arguments).and_then(|job| job.run()) {
@@ -73,8 +74,12 @@ pub fn main(arguments: &[String]) -> u8 {
 }
 
 impl Job {
+    pub fn json(&self) -> String {
+        serde_json::to_string(self).expect("a job is plain data")
+    }
+
     pub fn arguments(&self) -> Vec<String> {
-        let json = serde_json::to_string(self).expect("a job is plain data");
+        let json = self.json();
         let (mut rest, mut arguments) = (json.as_str(), Vec::new());
         while !rest.is_empty() {
             let (argument, after) = rest.split_at(rest.floor_char_boundary(BYTES_PER_ARGUMENT));
@@ -85,7 +90,9 @@ impl Job {
     }
 
     fn read(arguments: &[String]) -> Result<Self, Stop> {
-        let job: Self = serde_json::from_str(&arguments.concat())
+        let json = if arguments.is_empty() { io::read_to_string(io::stdin()) } else { Ok(arguments.concat()) };
+        let job: Self = json
+            .and_then(|json| Ok(serde_json::from_str(&json)?))
             .map_err(|error| Stop::Mistake(format!("these are not the arguments of a client: {error}")))?;
         job.client.check().map_err(|error| Stop::Mistake(error.to_string()))?;
         if job.nodes.is_empty() || job.duration.max(job.patience) > MAX_DURATION {
@@ -166,11 +173,15 @@ fn perform(session: &mut Session<'_, Box<dyn Store>>, call: &Call<'_>) -> Result
     result.map(drop)
 }
 
+pub(crate) fn session_thread() -> std::thread::Builder {
+    std::thread::Builder::new().stack_size(STACK)
+}
+
 /// Calls a function with the numbers from 0, all at once.
 pub(crate) fn in_threads<T: Send>(count: u32, run: impl Fn(u32) -> T + Sync) -> Result<Vec<T>, Stop> {
     let run = &run;
     std::thread::scope(|scope| {
-        let spawn = |number| std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, move || run(number));
+        let spawn = |number| session_thread().spawn_scoped(scope, move || run(number));
         let threads = (0..count).map(spawn).collect::<Result<Vec<_>, _>>();
         let threads = threads.map_err(|error| Stop::Mistake(format!("cannot start {count} sessions: {error}")))?;
         Ok(threads.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect())

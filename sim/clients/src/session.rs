@@ -86,7 +86,12 @@ impl<'a, C> Session<'a, C> {
         self.connection.is_some()
     }
 
-    fn leave(&mut self) {
+    pub fn connection(&self) -> Option<&C> {
+        self.connection.as_ref()
+    }
+
+    /// Closes the connection. The next one goes to another node.
+    pub fn leave(&mut self) {
         self.connection = None;
         self.node = (self.node + 1) % self.job.nodes.len();
     }

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use scenarios::file::ScenarioFile;
 use serde::{Deserialize, Serialize};
-use sim_clients::{Judge, Promise};
+use sim_clients::{Judge, Promise, Story};
 use sim_supervisor::cluster::{Names, ZeroTails};
 
 use crate::faults::Kind;
@@ -86,6 +88,28 @@ pub(crate) struct Failover {
 }
 
 impl Cluster {
+    pub fn built_in_client(&self) -> Option<&sim_clients::Client> {
+        if let Client::BuiltIn(client) = &self.client { Some(client) } else { None }
+    }
+
+    pub fn with_client(&self, client: sim_clients::Client) -> Self {
+        Self { client: Client::BuiltIn(Box::new(client)), ..self.clone() }
+    }
+
+    /// The scenario file of SQL that its client runs.
+    pub fn file(&self) -> Option<&ScenarioFile> {
+        self.built_in_client()?.file().map(Arc::as_ref)
+    }
+
+    pub fn story(&self) -> Option<&Story> {
+        self.built_in_client()?.story()
+    }
+
+    /// The same file, if the cluster is the [PostgreSQL](crate::postgres) of `--on postgres`.
+    pub fn file_on_postgres(&self) -> Option<&ScenarioFile> {
+        self.file().filter(|_| self.built_in_client().is_some_and(sim_clients::Client::has_own_server))
+    }
+
     pub fn has_maintenance(&self) -> bool {
         self.nodes.iter().any(|node| !node.maintenance.is_empty())
     }

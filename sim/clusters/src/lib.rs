@@ -6,11 +6,12 @@
 //! | module | what it does |
 //! |---|---|
 //! | `file`, `cluster` | read a scenario file, and hold its content |
+//! | `postgres`, `workers` | make a cluster of the installed PostgreSQL for a scenario file of SQL, and start its application's programs |
 //! | `faults`, `draw`, `scenario` | the kinds of faults, and those that a seed chooses |
 //! | `site` | finds and hashes the programs on this machine, and runs the setups once |
 //! | `plan`, `worker` | turn a scenario into a plan of the supervisor, and play that in another process |
 //! | `run`, `timeline`, `crash`, `vacuity`, `verdict` | put events, logs and operations in order, and judge them |
-//! | `shrink`, `why`, `page` | explain a failure |
+//! | `shrink`, `race`, `why`, `page` | explain a failure |
 //! | `system`, `cli` | offer all this to the core and to the user |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
@@ -27,6 +28,8 @@ mod faults;
 mod file;
 mod page;
 mod plan;
+mod postgres;
+mod race;
 mod run;
 mod scenario;
 mod shrink;
@@ -37,8 +40,11 @@ mod vacuity;
 mod verdict;
 mod why;
 mod worker;
+mod workers;
 
 pub use cli::{adapter, is_meant, main, run_as_helper};
+pub use postgres::on_postgres;
+pub use race::export;
 
 /// The name of the system in traces and in the results of sweeps.
 pub const NAME: &str = "programs";

@@ -6,13 +6,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use sim_clients::Phase;
-use sim_supervisor::cluster::{self as supervised, Plan, Readiness};
+use sim_supervisor::cluster::{self as supervised, Lifetime, Plan, Readiness};
 use sim_supervisor::view::{PATH, WORKING_DIRECTORY};
 
 use crate::cli::CLIENT_COMMAND;
 use crate::cluster::{Client, Cluster, Node, Ready, name, shell};
 use crate::scenario::Scenario;
 use crate::site::Paths;
+use crate::{postgres, workers};
 
 /// The names of the clients that run before and after the faults.
 pub(crate) const FIRST_CLIENT: &str = "the first client";
@@ -27,10 +28,25 @@ pub(crate) fn sets(variable: &str) -> bool {
         || ["PATH", "ADDRESSES", "NODE", "ADDRESS", "DATA", "CLIENT", "SEED", "DURATION_MS"].contains(&variable)
 }
 
+/// The plan of the setups. Only it has their input, which can be large.
+pub(crate) fn of_setups(cluster: &Cluster, paths: &Paths) -> Plan {
+    let mut plan = of_nodes(cluster, paths);
+    if let Some(file) = cluster.file_on_postgres() {
+        let node = &mut plan.nodes[0];
+        node.setup_input = postgres::setup_script(file);
+        node.setup_title = Some(format!("set up PostgreSQL for {}", file.path()));
+        node.environment.extend(postgres::variables(postgres::PORT));
+    }
+    plan
+}
+
 /// The part of a plan that is the same for all seeds.
-pub(crate) fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
+fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
     let nodes = cluster.nodes.iter().enumerate().map(|(place, it)| node(place, it, paths));
     let mut plan = Plan::new(paths.folder.clone(), nodes.collect());
+    if cluster.file_on_postgres().is_some() {
+        plan.nodes[0].setup = Some(["/bin/sh", "-eus"].map(String::from).into());
+    }
     let addresses: Vec<String> = plan.nodes.iter().map(|node| node.address.to_string()).collect();
     plan.environment.extend(cluster.environment.clone());
     plan.environment.extend(variables([("PATH", PATH.into()), ("ADDRESSES", addresses.join(" "))]));
@@ -56,22 +72,30 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan.maintenance.clone_from(&scenario.maintenance);
     plan.leader_line.clone_from(&scenario.cluster.leader);
     plan.has_priorities = scenario.has_priorities;
+    let own_story = scenario.cluster.story().filter(|_| scenario.cluster.file_on_postgres().is_some());
+    plan.nodes[0].environment.extend(own_story.map(postgres::row_hold));
     let (first, working, last) = match &scenario.cluster.client {
         Client::BuiltIn(client) => {
             let addresses: Vec<Ipv4Addr> = plan.nodes.iter().map(|node| node.address).collect();
             let command = |phase| {
                 // The client should give up before the supervisor does, because it can say why.
-                let arguments = client.arguments(phase, plan.seed, &addresses, plan.duration, plan.recovery_limit / 2);
-                [vec![paths.own.display().to_string(), CLIENT_COMMAND.into()], arguments].concat()
+                let input = client.input(phase, plan.seed, &addresses, plan.duration, plan.recovery_limit / 2);
+                (vec![paths.own.display().to_string(), CLIENT_COMMAND.into()], input)
             };
-            (Some(command(Phase::Prepare)), vec![command(Phase::Work)], Some(command(Phase::Final)))
+            (
+                (!client.has_own_server()).then(|| command(Phase::Prepare)),
+                vec![command(Phase::Work)],
+                Some(command(Phase::Final)),
+            )
         }
         Client::Own { before, command, count, after, .. } => {
-            (before.as_deref().map(shell), vec![shell(command); *count as usize], after.as_deref().map(shell))
+            let own = |text: &str| (shell(text), String::new());
+            (before.as_deref().map(own), vec![own(command); *count as usize], after.as_deref().map(own))
         }
     };
-    let client = |name: String, number: usize, command| {
+    let client = |name: String, number: usize, (command, input)| {
         let mut client = supervised::Client::new(name, CLIENT_ADDRESS, command);
+        client.input = input;
         client.hides_housekeeping = matches!(scenario.cluster.client, Client::BuiltIn(_));
         client.environment = variables([
             ("CLIENT", number.to_string()),
@@ -83,6 +107,11 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan.first_client = first.map(|command| client(FIRST_CLIENT.into(), 0, command));
     plan.final_client = last.map(|command| client(FINAL_CLIENT.into(), working.len() + 1, command));
     plan.clients = (1..).zip(working).map(|(number, it)| client(format!("client {number}"), number, it)).collect();
+    for (turn, command) in workers::of(&scenario.cluster) {
+        // The built-in client is their relay.
+        plan.clients[0].lifetime = Lifetime::Background;
+        plan.clients.push(workers::client(turn, command, &plan.clients[0]));
+    }
     plan
 }
 

@@ -12,10 +12,12 @@ use sim_core::verdict::Verdict;
 use sim_supervisor::cluster::{Branch, EventKind, Exit, Line, Outcome};
 
 use crate::error::Error;
+use crate::faults::Kind;
+use crate::race::{self, Statements};
 use crate::scenario::Scenario;
 use crate::site::Site;
 use crate::timeline::{Timeline, What, printable};
-use crate::{NAME, plan, verdict, worker};
+use crate::{NAME, plan, verdict, worker, workers};
 
 /// How many runs may be filmed to find two that differ.
 const FILMED_RUNS: usize = 4;
@@ -28,6 +30,7 @@ pub(crate) const CUE_LINE: &str = "line of `cues`";
 pub(crate) struct Run {
     pub report: Report<Remarks>,
     pub timeline: Timeline,
+    pub statements: Statements,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -48,7 +51,7 @@ impl Undone for Remarks {
 impl Run {
     /// Plays a failure a second time. A program can escape the supervisor, for example by `rdrand` in code that it unpacks.
     pub fn confirmed(scenario: &Scenario) -> Self {
-        let Self { mut report, timeline } = Self::once(scenario, None);
+        let Self { mut report, timeline, statements } = Self::once(scenario, None);
         if !report.outcome.is_pass() {
             let first_failure = report.outcome.clone();
             let first = RefCell::new(Some(report));
@@ -60,14 +63,20 @@ impl Run {
                 found.evidence.extend(difference.lines().map(printable));
             }
         }
-        Self { report, timeline }
+        let mut run = Self { report, timeline, statements };
+        race::examine(scenario, &mut run);
+        run
     }
 
     pub fn once(scenario: &Scenario, branch: Option<Branch>) -> Self {
         Self::try_once(scenario, branch).unwrap_or_else(|error| {
             let timeline = Timeline::default();
             let outcome = Verdict::GaveUp(verdict::finding("supervisor", "error", &error.to_string(), &timeline));
-            Self { report: Report { outcome, ..Report::new(scenario.seed, NAME) }, timeline }
+            Self {
+                report: Report { outcome, ..Report::new(scenario.seed, NAME) },
+                timeline,
+                statements: Statements::default(),
+            }
         })
     }
 
@@ -80,15 +89,18 @@ impl Run {
         // From here on, each aimed fault names the node that it has hit.
         let scenario = &Scenario { faults: outcome.faults.clone(), ..scenario.clone() };
 
-        let mut history: Vec<&Line> = outcome.clients.iter().flat_map(|client| &client.output).collect();
+        let workers = workers::places(&scenario.cluster);
+        let of_history = outcome.clients.iter().enumerate().filter(|(place, _)| !workers.contains(place));
+        let mut history: Vec<&Line> = of_history.flat_map(|(_, client)| &client.output).collect();
         history.sort_by_key(|line| line.time);
         let text: String = history.iter().flat_map(|line| [&line.text, "\n"]).collect();
         let judgement = scenario.cluster.judge()?.check(text.as_bytes());
         let timeline = Timeline::of(scenario, &outcome, &history, judgement.as_ref().ok());
+        let mut statements = judgement.as_ref().map(|it| statements_of(it, &timeline)).unwrap_or_default();
         let report = Report {
-            outcome: verdict::of(scenario.cluster.promise, &outcome, &judgement, &timeline),
+            outcome: verdict::of(&scenario.cluster, &outcome, &judgement, &timeline, &mut statements),
             digest: format!("{:016x}", outcome.digest),
-            counts: count(scenario, &outcome, &timeline),
+            counts: count(scenario, &outcome, &timeline, &statements),
             checks: judgement.as_ref().map(checks).unwrap_or_default(),
             remarks: Remarks {
                 changed_programs: site.changed(&scenario.hashes),
@@ -97,8 +109,16 @@ impl Run {
             cpu_us: worker_us + thread_cpu_us() - start_us,
             ..Report::new(scenario.seed, NAME)
         };
-        Ok(Self { report, timeline })
+        Ok(Self { report, timeline, statements })
     }
+}
+
+fn statements_of(Judgement { verdict, interleaving, told, .. }: &Judgement, timeline: &Timeline) -> Statements {
+    let mut run = interleaving.clone();
+    run.shift(timeline.work_us.unwrap_or(0) * 1_000);
+    let blamed =
+        if let sim_clients::Verdict::Violated(symptom) = verdict { symptom.transactions.clone() } else { Vec::new() };
+    Statements { run, blamed, told: told.clone() }
 }
 
 /// Names the first call in which two runs differ. Films are large, so only these further runs have them.
@@ -121,7 +141,7 @@ fn checks(judgement: &Judgement) -> Vec<(String, u64)> {
     first.iter().chain(&judgement.other_checks).map(|&(name, count)| (name.to_owned(), count)).collect()
 }
 
-fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts {
+fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline, statements: &Statements) -> Counts {
     let mut counts = Counts {
         events: outcome.counts.calls,
         virtual_us: timeline.end_us,
@@ -145,6 +165,9 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline) -> Counts 
     };
     faults.push((LEADER_LINE, lines_with(scenario.cluster.leader.as_slice())));
     faults.push((CUE_LINE, lines_with(&scenario.cluster.cues)));
+    if scenario.cluster.file_on_postgres().is_some() {
+        faults.push((Kind::Reset.name(), statements.run.statements().filter(|it| it.is_lost()).count() as u64));
+    }
     let mut faulty_until_us = 0;
     for entry in &timeline.entries {
         match entry.what {

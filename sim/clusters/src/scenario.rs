@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use sim_clients::Story;
 use sim_core::machine::Invalid;
 use sim_core::report::seconds;
 use sim_supervisor::cluster::{Fault, Maintenance};
@@ -49,6 +50,13 @@ impl Scenario {
         Duration::from_micros(self.duration_us)
     }
 
+    /// # Panics
+    /// If its client is not the built-in one.
+    pub fn with_story(&self, story: Story) -> Self {
+        let client = self.cluster.built_in_client().expect("only the built-in client has a story").with_story(story);
+        Self { cluster: Arc::new(self.cluster.with_client(client)), ..self.clone() }
+    }
+
     pub fn about(&self, fault: &Fault) -> About {
         faults::about(&fault.kind, self.cluster.nodes.len())
     }
@@ -69,8 +77,19 @@ impl Scenario {
 
     pub fn rows(&self) -> Vec<(String, String)> {
         let Self { cluster, latency_us, sync_us, timer_slack_us, .. } = self;
+        let file = match cluster.file_on_postgres() {
+            Some(_) => format!("{}, on PostgreSQL", cluster.file),
+            None => format!("{}, which promises: {}", cluster.file, cluster.promise),
+        };
+        let clients = match (cluster.story(), cluster.file_on_postgres()) {
+            (Some(story), Some(file)) if file.workers().is_empty() => {
+                format!("{}, with {} transactions", story.sessions().len(), story.turns.len())
+            }
+            (Some(story), Some(_)) => format!("{} workers", story.turns.len()),
+            _ => format!("work for {}; the faults count from their start", seconds(self.duration_us)),
+        };
         let mut rows = vec![
-            ("file".into(), format!("{}, which promises: {}", cluster.file, cluster.promise)),
+            ("file".into(), file),
             (
                 "nodes".into(),
                 format!(
@@ -78,10 +97,13 @@ impl Scenario {
                     cluster.nodes.len()
                 ),
             ),
-            ("clients".into(), format!("work for {}; the faults count from their start", seconds(self.duration_us))),
+            ("clients".into(), clients),
         ];
         if let Client::BuiltIn(client) = &cluster.client {
-            rows.extend(client.isolation_level().map(|level| ("isolation".into(), level.to_string())));
+            rows.extend(client.imposed_isolation().map(|level| ("isolation".into(), level.to_string())));
+        }
+        if cluster.story().is_some_and(|story| story.holds_rows) {
+            rows.push(("statements".into(), "pause after each of their first rows".into()));
         }
         if self.has_priorities {
             rows.push(("threads".into(), "run by drawn priorities".into()));

@@ -50,7 +50,14 @@ impl Site {
         let _progress = Progress::new(1, "clusters set up", None);
         let (paths, files) = find(cluster)?;
         let hashes = hash_all(&files, &paths)?;
-        let site = Arc::new(Self { disks: worker::prepare(&plan::of_nodes(cluster, &paths))?, paths, files, hashes });
+        // Any other setup may depend on a file that it looks at without opening it.
+        let is_kept = cluster.file_on_postgres().is_some_and(|file| !file.has_migration());
+        let site = Arc::new(Self {
+            disks: worker::prepare(&plan::of_setups(cluster, &paths), is_kept)?,
+            paths,
+            files,
+            hashes,
+        });
         known.push((cluster.clone(), Arc::clone(&site)));
         Ok(site)
     }
@@ -67,7 +74,9 @@ impl Site {
 /// The options of a client do not matter for the setup, and the seed may draw them.
 fn have_same_site(one: &Cluster, other: &Cluster) -> bool {
     let is_built_in = |cluster: &Cluster| matches!(cluster.client, Client::BuiltIn(_));
-    is_built_in(one) == is_built_in(other) && *one == Cluster { client: one.client.clone(), ..other.clone() }
+    is_built_in(one) == is_built_in(other)
+        && one.file_on_postgres() == other.file_on_postgres()
+        && *one == Cluster { client: one.client.clone(), ..other.clone() }
 }
 
 fn find(cluster: &Cluster) -> Result<(Paths, Files), Error> {
@@ -95,6 +104,19 @@ fn find(cluster: &Cluster) -> Result<(Paths, Files), Error> {
         shown.insert(installation(&file).to_owned());
         files.insert(name.clone(), file);
     }
+    if let Some(file) = cluster.file().filter(|file| file.has_commands()) {
+        // The commands of an application find all that they would find in the user's shell.
+        for name in file.commands().filter_map(first_program) {
+            let is_there = |directory: &PathBuf| is_executable(&directory.join(name));
+            if if name.contains('/') { !is_there(&folder) } else { !search.iter().any(is_there) } {
+                let hint = format!("\n  The commands of {} run in its folder.", printable(file.path()));
+                return Err(Error::Missing { name: name.into(), hint });
+            }
+        }
+        let of_user = std::env::var_os("PATH").iter().flat_map(std::env::split_paths).collect::<Vec<_>>();
+        used.extend(of_user.iter().filter_map(|directory| directory.canonicalize().ok()));
+        shown.extend(used.iter().map(|directory| prefix_of(directory).unwrap_or(directory).to_owned()));
+    }
     search.retain(|directory| used.remove(directory));
     let own = real(Path::new(worker::OWN))?;
     if let Client::BuiltIn(_) = cluster.client {
@@ -115,11 +137,29 @@ fn hash_all(files: &Files, paths: &Paths) -> Result<Hashes, Error> {
 
 /// A program in `PREFIX/bin` may need the libraries and data in `PREFIX`.
 fn installation(program: &Path) -> &Path {
-    let prefix = program.parent().filter(|directory| directory.ends_with("bin")).and_then(Path::parent);
-    prefix.filter(|prefix| prefix.join("lib").is_dir()).unwrap_or(program)
+    program.parent().and_then(prefix_of).unwrap_or(program)
 }
 
-pub(crate) fn real(path: &Path) -> Result<PathBuf, Error> {
+fn prefix_of(directory: &Path) -> Option<&Path> {
+    directory.parent().filter(|prefix| directory.ends_with("bin") && prefix.join("lib").is_dir())
+}
+
+/// The program with which a command begins, unless that is an assignment, a word of the shell, or anything else that needs one.
+fn first_program(command: &str) -> Option<&str> {
+    const OF_SHELL: [&str; 15] = [
+        ".", "case", "cd", "command", "eval", "exec", "exit", "export", "for", "if", "set", "trap", "umask", "until",
+        "while",
+    ];
+    let is_plain = |word: &&str| word.chars().all(|c| c.is_alphanumeric() || "_-+./".contains(c));
+    command.split_whitespace().next().filter(is_plain).filter(|word| !OF_SHELL.contains(word))
+}
+
+/// The real path of the folder that a file is in.
+pub(crate) fn folder_of(file: &Path) -> Result<PathBuf, Error> {
+    real(&file.with_file_name("."))
+}
+
+fn real(path: &Path) -> Result<PathBuf, Error> {
     path.canonicalize().map_err(unreadable(path))
 }
 

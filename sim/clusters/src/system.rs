@@ -16,7 +16,7 @@ use crate::run::{CUE_LINE, LEADER_LINE, MAINTENANCE, Remarks, Run};
 use crate::scenario::Scenario;
 use crate::site::{Hashes, Site};
 use crate::timeline::What;
-use crate::{draw, shrink};
+use crate::{draw, shrink, workers};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Programs;
@@ -32,6 +32,13 @@ pub(crate) struct Overrides {
     pub options: String,
 }
 
+impl Overrides {
+    /// Finds the programs, and runs the setups.
+    pub fn of(cluster: Cluster, options: String) -> anyhow::Result<Self> {
+        Ok(Self { hashes: Site::of(&cluster)?.hashes.clone(), cluster: Some(Arc::new(cluster)), options })
+    }
+}
+
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.options)
@@ -40,6 +47,8 @@ impl fmt::Display for Overrides {
 
 impl System for Programs {
     const NAME: &'static str = crate::NAME;
+    /// Format 4 lacks only fields that have defaults, such as the story of a scenario file.
+    const FORMAT: u32 = 5;
     const CONFIRMS_FAILURES: bool = true;
 
     type Scenario = Scenario;
@@ -96,11 +105,18 @@ impl System for Programs {
     }
 
     fn size(scenario: &Scenario, _: &Report<Remarks>) -> Size {
-        Size(vec![
+        let story = scenario.cluster.story();
+        let turns = if workers::of(&scenario.cluster).is_empty() { "transactions" } else { "workers" };
+        let of_story = story.into_iter().flat_map(|story| {
+            let cuts = story.turns.iter().filter(|turn| turn.cut.is_some()).count();
+            [("clients", story.sessions().len()), (turns, story.turns.len()), ("cuts", cuts)]
+        });
+        let of_cluster = [
             Dimension::new("faults", scenario.faults.len() as u64),
             Dimension::new("maintenance", scenario.maintenance.len() as u64),
             Dimension::new("duration_us", scenario.duration_us).shown_as("work", " µs of virtual time"),
-        ])
+        ];
+        Size(of_story.map(|(name, count)| Dimension::new(name, count as u64)).chain(of_cluster).collect())
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {

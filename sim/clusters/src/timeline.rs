@@ -15,6 +15,7 @@ use crate::cluster::name;
 use crate::crash::{self, Unprovoked};
 use crate::faults::{About, Kind, gives, runs};
 use crate::scenario::Scenario;
+use crate::workers;
 
 #[derive(Default, Serialize)]
 pub(crate) struct Timeline {
@@ -98,9 +99,17 @@ impl Timeline {
             timeline.add_event(scenario, outcome, event.time, &event.kind);
         }
         let of_nodes = outcome.logs.iter().enumerate().map(|(node, lines)| (Some(node), lines));
-        for (node, lines) in of_nodes.chain(outcome.clients.iter().map(|client| (None, &client.errors))) {
+        let of_clients =
+            outcome.clients.iter().enumerate().filter(|(place, _)| !workers::places(&scenario.cluster).contains(place));
+        for (node, lines) in of_nodes.chain(of_clients.map(|(_, client)| (None, &client.errors))) {
             for line in lines {
                 timeline.add(line.time, node, &line.text, What::Log);
+            }
+        }
+        for (place, (turn, _)) in workers::of(&scenario.cluster).into_iter().enumerate() {
+            let printed = &outcome.clients[workers::FIRST + place];
+            for line in printed.output.iter().chain(&printed.errors) {
+                timeline.add(line.time, None, &format!("worker {}: {}", turn.session, line.text), What::Log);
             }
         }
         if let Some(judgement) = judgement {

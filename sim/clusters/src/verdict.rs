@@ -6,15 +6,17 @@
 //! refusal excuses a wrong answer.
 
 use checkers::history::Outcome as Answer;
-use sim_clients::{Judgement, Promise, Symptom, Verdict as Judged};
+use sim_clients::{Judgement, Symptom, Verdict as Judged};
 use sim_core::verdict::{Finding, Verdict};
 use sim_supervisor::cluster::{Ending, Exit, Outcome, Refusals};
 
-use crate::cluster::name;
+use crate::cluster::{Cluster, name};
 use crate::crash::{Unprovoked, begins_panic, reports_exception};
 use crate::plan::{FINAL_CLIENT, FIRST_CLIENT};
+use crate::race::Statements;
 use crate::timeline::{Entry, Timeline, What, printable};
 use crate::vacuity::{self, Vacuity};
+use crate::workers;
 
 /// About how many entries of the time line a finding quotes.
 const QUOTED: usize = 16;
@@ -25,13 +27,26 @@ const RECENT_US: u64 = 100_000;
 type Class = fn(Finding) -> Verdict;
 
 pub(crate) fn of(
-    promise: Promise,
+    cluster: &Cluster,
     outcome: &Outcome,
     judgement: &Result<Judgement, sim_clients::Error>,
     timeline: &Timeline,
+    statements: &mut Statements,
 ) -> Verdict {
-    match of_ending(&outcome.ending, judgement, timeline) {
-        Verdict::Pass => vacuity::of(promise, &outcome.storage, timeline)
+    let mut verdict = of_ending(&outcome.ending, judgement, timeline);
+    if matches!(verdict, Verdict::Pass | Verdict::Vacuous(_))
+        && let Some(of_worker) = workers::judge(cluster, outcome, &statements.run, timeline)
+    {
+        (verdict, statements.blamed) = of_worker;
+    }
+    if let Verdict::Rule(finding) = &mut verdict {
+        finding.evidence.extend(statements.run.lines(&statements.blamed).iter().map(|line| printable(line)));
+        if timeline.entries.iter().any(|entry| matches!(entry.what, What::Fault { .. } | What::Exit { .. })) {
+            finding.evidence.extend(events_among_blamed(timeline, "meanwhile:", |_| false));
+        }
+    }
+    match verdict {
+        Verdict::Pass => vacuity::of(cluster.promise, &outcome.storage, timeline)
             .map_or(Verdict::Pass, |Vacuity { anomaly, message }| {
                 Verdict::Vacuous(finding("faults", anomaly, &message, timeline))
             }),
@@ -66,7 +81,11 @@ fn of_ending(ending: &Ending, judgement: &Result<Judgement, sim_clients::Error>,
         (_, Ok(Judged::Violated(symptom @ Symptom { checker: "invariant" | "assertion", .. }))) => {
             Verdict::Rule(violation(symptom, timeline))
         }
-        (_, Ok(Judged::Violated(symptom))) => Verdict::Safety(violation(symptom, timeline)),
+        (_, Ok(Judged::Violated(symptom))) => {
+            let mut found = violation(symptom, timeline);
+            found.evidence.extend(events_among_blamed(timeline, "in order of time:", Entry::is_blamed));
+            Verdict::Safety(found)
+        }
         (Ending::Completed, _) if let Some(crash) = first_crash(timeline) => Verdict::Panic(crash),
         (Ending::Completed, Ok(Judged::Pass)) => Verdict::Pass,
         (Ending::Completed, Ok(Judged::Vacuous(why))) => Verdict::Vacuous(found("history", "nothing-tested", why)),
@@ -157,25 +176,32 @@ fn is_still_answered(timeline: &Timeline) -> bool {
     recent.any(|entry| matches!(entry.what, What::Operation { answer: Answer::Ok, .. }))
 }
 
-/// Adds the operations to blame to the checker's evidence, with what happened to the nodes since the first call.
+/// A finding at the last operation to blame.
 fn violation(symptom: &Symptom, timeline: &Timeline) -> Finding {
     let mut found = finding(symptom.checker, &symptom.kind, &symptom.message, timeline);
     found.evidence = symptom.evidence.iter().map(|line| printable(line)).collect();
     let Some(last) = timeline.entries.iter().rposition(Entry::is_blamed) else { return found };
+    Finding { event: last as u64 + 1, time_us: timeline.entries[last].at_us, ..found }
+}
+
+/// What has happened to the nodes between the first and the last operation to blame, with the operations that `is_listed` chooses.
+fn events_among_blamed(timeline: &Timeline, heading: &str, is_listed: fn(&Entry) -> bool) -> Vec<String> {
+    let Some(last) = timeline.entries.iter().rposition(Entry::is_blamed) else { return Vec::new() };
     let first_call_us = timeline.entries.iter().filter(|entry| entry.is_blamed()).map(Entry::start_us).min();
     let between = timeline.entries[..=last].iter().skip_while(|entry| Some(entry.at_us) < first_call_us);
-    let matters = |entry: &&Entry| entry.is_blamed() || !matches!(entry.what, What::Log | What::Operation { .. });
-    let mut lines: Vec<String> = between.filter(matters).map(Entry::line).collect();
+    let is_event = |entry: &Entry| !matches!(entry.what, What::Log | What::Operation { .. });
+    let mut lines: Vec<String> = between.filter(|entry| is_listed(entry) || is_event(entry)).map(Entry::line).collect();
     if lines.len() > QUOTED {
         lines.splice(QUOTED / 2..lines.len() - QUOTED / 2, ["...".into()]);
     }
-    found.evidence.push("in order of time:".into());
-    found.evidence.extend(lines.iter().map(|line| format!("  {line}")));
-    Finding { event: last as u64 + 1, time_us: timeline.entries[last].at_us, ..found }
+    let heading = (!lines.is_empty()).then(|| heading.to_owned());
+    heading.into_iter().chain(lines.iter().map(|line| format!("  {line}"))).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use sim_clients::Promise;
+
     use super::*;
 
     #[test]

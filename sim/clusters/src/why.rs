@@ -15,7 +15,7 @@ const OMITTED: u64 = 4;
 const MAX_DELAY_US: u64 = 50_000;
 
 /// `None` if the run has not failed, or has failed before its clients began.
-pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline }: &Run, options: &Options) -> Option<Odds> {
+pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline, .. }: &Run, options: &Options) -> Option<Odds> {
     let found = report.outcome.finding().filter(|_| odds::is_failure(&report.outcome))?;
     let work_us = timeline.work_us?;
     let skipped = timeline.count_until(work_us) - 1;

@@ -1,4 +1,4 @@
-//! Plays a cluster in a [worker](sim_supervisor::worker), whose request is a plan and perhaps disks.
+//! Plays a cluster in a [worker](sim_supervisor::worker), whose request is a plan, whether its setups are kept, and perhaps disks.
 
 use std::io::{self, Write as _};
 
@@ -15,20 +15,21 @@ pub(crate) struct Disks(Vec<u8>);
 /// The beginning of an answer: the CPU time in microseconds. The disks or the outcome follow.
 type Header = Result<u64, sim_supervisor::Error>;
 
-pub(crate) fn prepare(plan: &Plan) -> Result<Disks, Error> {
-    Ok(Disks(ask(plan, &[])?.0))
+/// With `is_kept`, the disks may be those of an earlier command.
+pub(crate) fn prepare(plan: &Plan, is_kept: bool) -> Result<Disks, Error> {
+    Ok(Disks(ask(plan, is_kept, &[])?.0))
 }
 
 /// Also returns the CPU time of all processes of the run, in microseconds.
 pub(crate) fn play(plan: &Plan, disks: &Disks) -> Result<(Outcome, u64), Error> {
-    let (outcome, cpu_us) = ask(plan, &disks.0)?;
+    let (outcome, cpu_us) = ask(plan, false, &disks.0)?;
     let mut outcome: Outcome = postcard::from_bytes(&outcome).expect("the worker is this program");
     std::mem::take(&mut outcome.opened).remember(outcome.digest);
     Ok((outcome, cpu_us))
 }
 
-fn ask(plan: &Plan, disks: &[u8]) -> Result<(Vec<u8>, u64), Error> {
-    let answer = exchange(WORKER_COMMAND, &[&encode(plan), disks]).map_err(Error::Worker)?;
+fn ask(plan: &Plan, is_kept: bool, disks: &[u8]) -> Result<(Vec<u8>, u64), Error> {
+    let answer = exchange(WORKER_COMMAND, &[&encode(&(plan, is_kept)), disks]).map_err(Error::Worker)?;
     let (header, rest) = postcard::take_from_bytes::<Header>(&answer).expect("the worker is this program");
     Ok((rest.to_vec(), header?))
 }
@@ -36,9 +37,9 @@ fn ask(plan: &Plan, disks: &[u8]) -> Result<(Vec<u8>, u64), Error> {
 /// The side of the worker.
 pub(crate) fn serve() -> io::Result<()> {
     let request = receive()?;
-    let (plan, disks) = postcard::take_from_bytes::<Plan>(&request).map_err(io::Error::other)?;
+    let ((plan, is_kept), disks) = postcard::take_from_bytes::<(Plan, bool)>(&request).map_err(io::Error::other)?;
     let result = if disks.is_empty() {
-        cluster::prepare(&plan).map(|disks| encode(&disks))
+        if is_kept { cluster::prepare_once(&plan) } else { cluster::prepare(&plan) }.map(|disks| encode(&disks))
     } else {
         let disks = postcard::from_bytes(disks).map_err(io::Error::other)?;
         drop(request);

@@ -1,7 +1,7 @@
 //! The short form of reports, in which a run that passes fits 25 lines, and a sweep 15. The evidence of a failure is never cut.
 
-use crate::Description;
 use crate::report::{self, Report, Undone, WIDTH, number, seconds};
+use crate::{Description, caveats};
 
 /// How much a command prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +62,9 @@ impl Detail {
         let checks: Vec<String> = run.checks.iter().map(|(name, count)| format!("{name} {}", number(*count))).collect();
         if !checks.is_empty() {
             self.row(&mut text, "checked", &checks.join(", "), 2);
+        }
+        for line in caveats::lines(&run.probes).filter(|_| run.outcome.is_pass()) {
+            self.row(&mut text, caveats::LABEL, &line, 3);
         }
         let remarks: Vec<String> = run
             .remarks

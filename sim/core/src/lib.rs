@@ -26,6 +26,7 @@
 #[doc(hidden)]
 pub mod branch;
 mod brief;
+pub mod caveats;
 pub mod command;
 pub mod digest;
 pub mod host;

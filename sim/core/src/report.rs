@@ -218,6 +218,9 @@ impl Report {
             self.checks.iter().map(|(name, n)| (name.clone(), format!("{} comparisons", number(*n)))).collect();
         rows(&mut text, "checked", checks.iter().map(|(label, value)| (label.as_str(), value.as_str())));
         rows(&mut text, "not done", undone.iter().map(|(label, value)| (*label, value.as_str())));
+        for line in crate::caveats::lines(&self.probes).filter(|_| self.outcome.is_pass()) {
+            row(&mut text, &format!("{}: ", crate::caveats::LABEL), &line);
+        }
         if let Some(finding) = self.outcome.finding() {
             text.push_str(&evidence(finding));
         }
@@ -256,9 +259,14 @@ impl Report {
 
 /// A finding in a few lines, which leave room on the first screen.
 #[doc(hidden)]
-pub fn headline(Finding { checker, anomaly, message, .. }: &Finding) -> String {
+pub fn headline(finding: &Finding) -> String {
+    format!("found by {}: {}\n{}", finding.checker, finding.anomaly, short_message(finding))
+}
+
+/// The start of the message of a finding, indented to stand below a heading.
+pub(crate) fn short_message(Finding { message, .. }: &Finding) -> String {
     const SHOWN: usize = 5 * WIDTH;
-    let mut text = format!("found by {checker}: {anomaly}\n");
+    let mut text = String::new();
     let rest = if message.chars().count() > SHOWN { " …" } else { "" };
     row(&mut text, "  ", &format!("{message:.SHOWN$}{rest}").replace('\n', " "));
     text

@@ -25,7 +25,7 @@ const EXAMPLES: &str = "Examples:
 const TASKS: [(Task, &[&str]); 4] = [
     (Task::Search, &["model", "probes"]),
     (Task::Explain, &["debug", "whatif", "live", "film", "diff"]),
-    (Task::Own, &["new", "levels", "exec", "crash", "real"]),
+    (Task::Own, &["new", "levels", "export", "exec", "crash", "real"]),
     (Task::LookUp, &["faults", "workloads", "schema"]),
 ];
 

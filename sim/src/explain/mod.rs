@@ -14,6 +14,7 @@ mod near;
 pub(crate) mod odds;
 pub(crate) mod plain;
 pub(crate) mod post_mortem;
+pub(crate) mod race;
 pub(crate) mod recording;
 mod statements;
 pub(crate) mod text;

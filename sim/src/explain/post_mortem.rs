@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use checkers::history::Outcome;
 use commands::Progress;
+use scenarios::file::interleaving_of;
 use scenarios::{Scenario, Told};
 use sim_core::host::cores;
 use sim_core::report::Undone as _;
@@ -40,7 +41,12 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     });
     let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, replay) };
     page.evidence.extend(suspects::lines::<Cluster>(scenario, &recording.report.outcome));
-    (html::render(&page), recording.report.outcome)
+    let side_by_side = match &recording.report.outcome {
+        Verdict::Rule(finding) => interleaving_of(scenario, &recording.footage.record, &recording.footage.log)
+            .side_by_side(&finding.operations),
+        _ => String::new(),
+    };
+    (html::render_with(&page, &side_by_side), recording.report.outcome)
 }
 
 /// Estimates the odds of a failure with as many branches as [`ODDS_EVENTS`] allows. A long run gets none.

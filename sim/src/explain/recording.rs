@@ -5,6 +5,7 @@ use scenarios::Scenario;
 use scenarios::file::Replica;
 
 use crate::explain::narrate::Account;
+use crate::explain::race;
 use crate::orrery::{Orrery, still};
 use crate::play::{Footage, halt, watch};
 use crate::run::report::Report;
@@ -19,7 +20,8 @@ pub(crate) struct Recording {
 
 impl Recording {
     pub fn of(scenario: Scenario) -> Self {
-        let (report, footage) = watch(&scenario, Watch { film: true, ..Watch::default() });
+        let (mut report, footage) = watch(&scenario, Watch { film: true, ..Watch::default() });
+        race::examine(&scenario, &mut report, &footage);
         Self { scenario, report, footage }
     }
 

@@ -1,4 +1,7 @@
-//! Checks the lock table of a leader after each turn.
+//! Checks the lock table of a leader after each turn, and notes who waits for whom.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::Violation;
 use checkers::locks::{self, Lock};
@@ -6,6 +9,23 @@ use engine::disk::Disk;
 use engine::locks::Entry;
 use engine::node::Node;
 use engine::storage::Storage;
+
+/// For each session, the sessions that it has waited for.
+#[derive(Default)]
+pub struct Waits(RefCell<BTreeMap<u64, BTreeSet<u64>>>);
+
+impl Waits {
+    pub fn note<D: Disk, S: Storage>(&self, node: &Node<D, S>) {
+        for Entry { owner, blockers, .. } in node.locks().iter().filter(|entry| entry.waited_ms.is_some()) {
+            self.0.borrow_mut().entry(owner.session).or_default().extend(blockers.iter().map(|it| it.session));
+        }
+    }
+
+    /// Those since the last call.
+    pub fn take(&self, session: u64) -> Vec<u64> {
+        self.0.borrow_mut().remove(&session).into_iter().flatten().collect()
+    }
+}
 
 pub fn check<D: Disk, S: Storage>(node: &Node<D, S>) -> Result<(), Violation> {
     let entries = node.locks();

@@ -66,6 +66,7 @@ pub struct Orrery {
     /// The same for clients of PostgreSQL's protocol.
     dialers: RefCell<Vec<Dialer>>,
     causes: Rc<RefCell<Causes>>,
+    lock_waits: Rc<locks::Waits>,
 }
 
 impl Orrery {
@@ -105,6 +106,7 @@ impl System for Orrery {
             former: RefCell::default(),
             dialers: RefCell::default(),
             causes,
+            lock_waits: Rc::default(),
         }
     }
 
@@ -161,7 +163,7 @@ impl System for Orrery {
     }
 
     fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
-        let mut opened = OrreryNode::open(&self.scenario, id, seed, disk, &self.causes)?;
+        let mut opened = OrreryNode::open(&self.scenario, id, seed, disk, &self.causes, &self.lock_waits)?;
         opened.node.share_statements(Arc::clone(&self.parsed));
         Ok(opened)
     }

@@ -72,6 +72,8 @@ pub struct OrreryNode {
     client_timeout_ms: u32,
     /// The steps of the lock table when it was checked last.
     lock_steps: Cell<u64>,
+    /// Only the clients of a scenario file ask for them.
+    lock_waits: Option<Rc<locks::Waits>>,
     /// The base of the log after the last two turns.
     bases: [u64; 2],
     has_new_store: bool,
@@ -85,6 +87,7 @@ impl OrreryNode {
         seed: u64,
         disk: &SimDisk,
         causes: &Rc<RefCell<Causes>>,
+        lock_waits: &Rc<locks::Waits>,
     ) -> Result<Self, Death> {
         let storage = scenario.engine.storage_of(id);
         let layout = scenario.engine.layouts.get(&id).copied().unwrap_or_default().of_process(seed);
@@ -106,6 +109,10 @@ impl OrreryNode {
         let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
         node.compress(layout.compression());
+        if scenario.application().is_some() {
+            // Applications rely on that, because PostgreSQL has one node.
+            node.let_sequences_ascend();
+        }
         if let Some(temporary) = &temporary {
             node.spill_to(&temporary.files);
         }
@@ -147,6 +154,7 @@ impl OrreryNode {
             stack_bytes: running::stack_bytes(scenario),
             survives_full_disk,
             lock_steps: Cell::new(0),
+            lock_waits: scenario.application().map(|_| Rc::clone(lock_waits)),
             paces: Dice::of([seed, 0, 0, 0]),
             client_timeout_ms: scenario.client_timeout_ms,
         })
@@ -484,6 +492,7 @@ impl Node for OrreryNode {
         let steps = self.node.lock_steps();
         if self.lock_steps.replace(steps) != steps {
             locks::check(&self.node)?;
+            self.lock_waits.iter().for_each(|waits| waits.note(&self.node));
         }
         self.watch.check()
     }

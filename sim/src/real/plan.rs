@@ -53,7 +53,8 @@ impl<'a> Plan<'a> {
                 },
                 Chosen::File(path) => {
                     ensure!(arguments.expect.is_none(), "a scenario file has its own rules: leave out --expect");
-                    let file = sim_clients::read_scenario(path)?;
+                    let file = sim_clients::read_scenario_for_server(path)?;
+                    ensure!(!file.has_commands(), "a real run starts no program of a file: use `sweep --on postgres`");
                     file.check_stays_in_schema()?;
                     let why = "for a real run, the options of the command decide";
                     left_out.keys.extend(file.simulated_keys().into_iter().map(|key| (key, why)));

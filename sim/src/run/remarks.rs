@@ -15,6 +15,9 @@ const NAMED: usize = 3;
 /// The name in [`Counts::faults`] of those that did not happen.
 pub(crate) const HELD_BACK: &str = "held back by the atlas";
 
+/// The name in [`Counts::faults`] of messages that were slow. That happens also without any fault.
+pub(crate) const DELAYED: &str = "message delayed";
+
 /// What a run left undone. [`Counts`] has the numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]

@@ -12,6 +12,7 @@ use sim_core::shrink::{Shrinker, Size};
 use sim_core::{Description, Note, Played, Purpose, System, saved};
 
 use crate::explain::narrate::{Account, Sentence};
+use crate::explain::race;
 use crate::play::watch;
 use crate::run::film::What;
 use crate::run::remarks::Remarks;
@@ -56,7 +57,10 @@ impl System for Cluster {
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<Remarks> {
-        let (report, footage) = watch(scenario, Watch { film: purpose == Purpose::Story, ..Watch::default() });
+        let (mut report, footage) = watch(scenario, Watch { film: purpose == Purpose::Story, ..Watch::default() });
+        if matches!(purpose, Purpose::Verdict | Purpose::Story) {
+            race::examine(scenario, &mut report, &footage);
+        }
         let mut played = Played::from(report);
         if purpose == Purpose::Shrinking {
             played.idle = idle(scenario, &footage.record);

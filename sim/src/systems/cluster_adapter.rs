@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::anyhow;
+use anyhow::{anyhow, ensure};
 use scenarios::file::parse_duration;
-use scenarios::{FaultChoice, FaultClass, Overrides, Scenario, WorkloadKind};
+use scenarios::{FaultChoice, FaultClass, Overrides, Scenario, Workload, WorkloadKind};
 use sim_core::command::{Adapter, Branching, Choices, Flag, Why};
 use sim_core::program;
 use sim_hardware::faults::names;
@@ -23,7 +23,8 @@ pub(super) fn adapter() -> Adapter<Cluster> {
     adapter.show = text::show;
     adapter.page = post_mortem::page;
     adapter.shrinks_in_workers = true;
-    adapter.instrumented()
+    adapter.with_file = with_file;
+    adapter.instrumented().on_database("orrery")
 }
 
 /// The value of `--scenario`.
@@ -44,6 +45,9 @@ pub(crate) fn overrides(choices: &Choices) -> anyhow::Result<Overrides> {
         Some(Chosen::File(path)) => (None, Some(sim_clients::read_scenario(&path)?)),
         None => (None, None),
     };
+    if let Some(database) = choices.text(Flag::On) {
+        ensure!(database == "orrery", "this command runs only on Orrery: leave out --on {database}");
+    }
     let faults = choices.faults()?.as_ref().map(FaultChoice::of).transpose()?;
     let overrides = Overrides {
         scenario,
@@ -60,6 +64,16 @@ pub(crate) fn overrides(choices: &Choices) -> anyhow::Result<Overrides> {
     };
     overrides.check().map_err(|why| anyhow!(why))?;
     Ok(overrides)
+}
+
+fn with_file(scenario: &Scenario, path: &Path) -> anyhow::Result<Scenario> {
+    let file = sim_clients::read_scenario(path)?;
+    if let Workload::File { application, isolation } = &scenario.workload {
+        for note in file.notes_on_edits(application, Some(*isolation)) {
+            eprintln!("note: {note}");
+        }
+    }
+    file.replace_in(scenario).map_err(|why| anyhow!(why))
 }
 
 fn why(scenario: &Scenario, command: &Why) -> anyhow::Result<u8> {

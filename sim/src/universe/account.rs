@@ -10,9 +10,15 @@ use super::phases::{Played, Record};
 use super::system::System;
 use super::{Universe, tasks, translate};
 use crate::hardware::disk;
-use crate::run::remarks::Remarks;
+use crate::run::remarks::{DELAYED, Remarks};
 use crate::run::report::Counts;
 use crate::run::verdict::Verdict;
+
+/// What Orrery does in another way than PostgreSQL, so that a scenario file can pass here and fail there.
+const LOCK_WAIT: &str = "caveat: a statement waited for a lock and then ran again as a whole, which PostgreSQL does not do. \
+    It could break a rule that held here: add --on postgres";
+const CONCURRENT_INDEX: &str = "caveat: CREATE INDEX CONCURRENTLY ran without waiting for older snapshots, as PostgreSQL \
+    would. It could deadlock there: add --on postgres";
 
 impl<S: System> Universe<S> {
     /// Sums up the run.
@@ -33,7 +39,7 @@ impl<S: System> Universe<S> {
             ("message reordered", counters.reordered),
             ("message replayed", counters.replayed),
             ("message cut off", counters.partitioned.values().sum()),
-            ("message delayed", counters.tail),
+            (DELAYED, counters.tail),
         ];
         faults.extend(
             fired.into_iter().chain(disk_faults(&disks)).filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)),
@@ -45,6 +51,9 @@ impl<S: System> Universe<S> {
         if coverage.misses_all_rules && outcome.is_pass() {
             record.checks.push((Coverage::RULES.to_owned(), 0));
         }
+        let mut probes = engine::probe::counts();
+        let caveats = [(LOCK_WAIT, coverage.lock_waits), (CONCURRENT_INDEX, coverage.concurrent_indexes)];
+        probes.extend(caveats.into_iter().filter(|(_, count)| *count > 0));
         let remarks = Remarks {
             lines_not_run: if outcome.is_pass() { coverage.lines_not_run } else { Vec::new() },
             faults_not_fired: self.faults_not_fired(),
@@ -81,7 +90,7 @@ impl<S: System> Universe<S> {
             remarks,
             checks: record.checks,
             story: self.story.take(),
-            probes: engine::probe::counts(),
+            probes,
             record: record.all,
             // Added when the cluster has come to rest.
             film: Vec::new(),

@@ -18,13 +18,13 @@ use serde_json::Value;
 use crate::program::{Folder, assert_has, example};
 
 /// A new server that asks for passwords.
-struct Postgres {
+pub struct Postgres {
     shell: Child,
-    url: String,
+    pub url: String,
 }
 
 impl Postgres {
-    fn start() -> Self {
+    pub fn start() -> Self {
         let script = r#"echo "postgres://$PGUSER:$PGPASSWORD@127.0.0.1:$PGPORT/$PGDATABASE"; read -r line || true"#;
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let mut shell = Command::new("pg_virtualenv")
@@ -92,6 +92,13 @@ fn postgres_has_the_anomalies_of_its_levels_and_no_others() {
         let report = real(&format!("--scenario {} --duration 1s", example(name)), 0);
         assert!(report["checkers"]["invariants"].as_u64().unwrap() > 0, "{report}");
     }
+
+    // Orrery does not know this type.
+    folder.write(
+        "xid.toml",
+        "[[transaction]]\nname = 'go'\nscript = \"SELECT '1'::xid8 AS id \\\\gset\\n\\\\assert :id = 1\"",
+    );
+    real("--scenario xid.toml --duration 1s", 0);
 
     let left = "SELECT count(*), (TABLE registers) FROM pg_namespace WHERE nspname LIKE 'sim%'";
     assert_eq!(postgres.query(left), "0|mine\n");

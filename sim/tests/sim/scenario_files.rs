@@ -85,7 +85,7 @@ fn a_state_that_no_client_reads_breaks_an_invariant() {
     let script = "INSERT INTO t VALUES (:serial, 1);\nDELETE FROM t;";
     let run =
         |kind, code| file(CALM, script, &invariant(kind, "SELECT id FROM t")).sim("--scenario a.toml --seed 1", code);
-    assert_has(&run("never", 1), &["id = 1", "also one after the other"]);
+    assert_has(&run("never", 1), &["id = 1", "shrink the trace"]);
     run("finally", 0);
 }
 
@@ -256,4 +256,38 @@ fn a_large_setup_survives_faults_and_can_be_debugged() {
     let counts: Vec<u32> = shown.lines().filter_map(|line| line.parse().ok()).collect();
     assert!(matches!(counts[..], [first @ 2021..=2030, second] if first == second), "{shown}");
     assert!(!folder.sim("debug a.json -c 'until mistake'", 2).is_empty(), "the audit blames nothing");
+}
+
+const TWO_CLIENTS: &str = "nodes = 1\nclients = 2\nops = 2\nfaults = 'none'\nisolation = 'read committed'\n\
+    setup = 'CREATE TABLE t AS SELECT 0 AS n'\n";
+
+#[test]
+fn serial_orders_tell_a_race_and_an_edited_file_plays_the_same_story() {
+    let script =
+        "BEGIN;\nSELECT n FROM t \\gset\n\\sleep 50 ms\n\\if :n = 0\nUPDATE t SET n = n + 1;\n\\endif\nCOMMIT;";
+    let folder = file(TWO_CLIENTS, script, &invariant("never", "SELECT n FROM t WHERE n > 1"));
+    let failure = folder.sim("--scenario a.toml --seed 1 --trace t.json", 1);
+    assert_has(&failure, &["by a stale check", "this is a race: both serial orders"]);
+
+    let original = folder.read("a.toml");
+    folder.write("a.toml", original.replace(":n = 0", "true"));
+    assert_has(&folder.sim("replay t.json --scenario a.toml", 1), &["this is no race"]);
+
+    folder.write("a.toml", original.replace("FROM t \\gset", "FROM t FOR UPDATE \\gset"));
+    assert_has(&folder.sim("replay t.json --scenario a.toml", 0), &["waited for a lock", "add --on postgres"]);
+    folder.sim("verify t.json --scenario a.toml --neighbours 4", 0);
+
+    folder.write("a.toml", original.replace("'go'", "'gone'"));
+    assert_has(&folder.sim("replay t.json --scenario a.toml", 2), &["the trace runs the transaction \"go\""]);
+}
+
+#[test]
+fn sequences_ascend_across_nodes() {
+    let top = "nodes = 3\nclients = 3\nops = 12\nfaults = 'none'\nisolation = 'read committed'\n\
+        setup = 'CREATE SEQUENCE s; CREATE TABLE t AS SELECT 0::bigint AS last'\n";
+    // A statement with several values leaves some of its block.
+    let script = "BEGIN;\nSELECT last FROM t FOR UPDATE \\gset\n\
+        SELECT min(id), max(id) FROM (SELECT nextval('s') AS id FROM generate_series(1, 3)) AS ids \\gset\n\
+        \\assert :min > :last\nUPDATE t SET last = :max;\nCOMMIT;";
+    file(top, script, "").sim("--scenario a.toml --seed 1", 0);
 }

@@ -15,7 +15,7 @@ const OF_SESSIONS: [&str; 9] =
 
 /// Checks one of `all` scripts. A client keeps its variables, so any script may set those of another. `given` are there from
 /// the start.
-pub(crate) fn check(script: &Script, all: &[Script], given: &Variables) -> Result<(), Flaw> {
+pub(crate) fn check_variables(script: &Script, all: &[Script], given: &Variables) -> Result<(), Flaw> {
     let (known, is_complete) = names(all, given);
     let check_name = |name: &str, at| {
         if known.contains(name) || !is_complete {
@@ -32,7 +32,6 @@ pub(crate) fn check(script: &Script, all: &[Script], given: &Variables) -> Resul
                 for used in references(sql).filter(|it| is_code(sql, it.bytes.start) && !is_slice(it.bytes.start)) {
                     check_name(used.name, bytes.start + used.bytes.start)?;
                 }
-                check_syntax(sql, bytes.start, given)?;
             }
             Command::Set(_, it) | Command::Sleep(it, _) | Command::Unless(it, _) | Command::Assert(it) => {
                 let mut used = Vec::new();
@@ -43,6 +42,14 @@ pub(crate) fn check(script: &Script, all: &[Script], given: &Variables) -> Resul
         }
     }
     Ok(())
+}
+
+/// Checks that Orrery can parse the statements.
+pub(crate) fn check_sql(script: &Script, given: &Variables) -> Result<(), Flaw> {
+    script.commands.iter().try_for_each(|(command, bytes)| match command {
+        Command::Sql(sql, _) => check_syntax(sql, bytes.start, given),
+        _ => Ok(()),
+    })
 }
 
 /// The names that can be variables, and whether these are all. Any word of a query with `\gset` may be one of its columns.

@@ -13,7 +13,7 @@ use std::ops::Range;
 
 use engine::sql::client::is_empty;
 
-pub(crate) use self::check::{check, writes};
+pub(crate) use self::check::{check_sql, check_variables, writes};
 pub(crate) use self::expression::{Expression, is_name};
 pub(crate) use self::functions::DEFAULT_SEED;
 pub(crate) use self::sql::substitute;

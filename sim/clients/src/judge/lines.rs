@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use checkers::formats;
 use checkers::history::{HistoryError, Outcome};
+use scenarios::file::interleaving::Statement;
 use scenarios::file::quoted;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
@@ -40,6 +41,9 @@ pub struct Operation {
     /// What a session of a scenario file has sent. Empty for other operations.
     #[serde(skip)]
     pub(super) sql: String,
+    /// The same with its details, unless it is of the final phase.
+    #[serde(skip)]
+    pub(super) statement: Option<Statement>,
 }
 
 #[derive(Default)]
@@ -127,6 +131,7 @@ impl Operation {
             is_final: fields["final?"] == true,
             writes,
             sql: value.filter(|_| function == "sql").map(plain).unwrap_or_default(),
+            statement: fields.get("statement").and_then(|statement| Statement::deserialize(statement).ok()),
             observes: steps.iter().any(|step| !BLIND_WRITES.contains(step)),
         }
     }

@@ -14,6 +14,7 @@ use checkers::formats::{self, Format, ModelName, Pairs, ReadOptions, Reading};
 use checkers::history::{HistoryError, Outcome};
 use checkers::transactions::Level;
 use checkers::workloads::{Anomaly, Options as Rules, Workload as Counted};
+use scenarios::file::interleaving::Interleaving;
 use scenarios::file::{Coverage, quoted, suggest};
 use serde::Serialize;
 
@@ -21,6 +22,7 @@ use self::lines::Lines;
 pub use self::lines::Operation;
 use crate::client::Client;
 use crate::error::{Error, refuse};
+use crate::history::Ruling;
 use crate::options::{Promise, Workload};
 use crate::workloads::BANK_TOTAL;
 
@@ -39,9 +41,10 @@ enum Checker {
     Linearizability(Option<ModelName>),
     Isolation(Level),
     Workload(Counted, Rules),
-    /// Those of a scenario file, with the lines of its scripts that write.
+    /// Those of a scenario file, with the lines of its scripts that write, or with its workers.
     Rules {
         writing_lines: Vec<String>,
+        least_scripts: usize,
     },
 }
 
@@ -58,6 +61,12 @@ pub struct Judgement {
     pub other_checks: Vec<(&'static str, u64)>,
     /// What a pass does not tell, in one sentence each.
     pub left_out: Vec<String>,
+    /// The statements of a scenario file. Their times count from the start of its client.
+    #[serde(skip)]
+    pub interleaving: Interleaving,
+    /// The rows of `sim.told`, if the scripts of a scenario file have run to their end.
+    #[serde(skip)]
+    pub told: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -82,6 +91,9 @@ pub struct Symptom {
     pub evidence: Vec<String>,
     /// Indexes into [`Judgement::operations`].
     pub operations: Vec<usize>,
+    /// Of a scenario file: the ids of the transactions in [`Judgement::interleaving`] that these belong to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub transactions: Vec<u64>,
 }
 
 /// The verdict of a checker, and its comparisons.
@@ -135,12 +147,30 @@ impl Judge {
             }
             (Workload::Set, _) => return instead("durable or linearizable"),
             (Workload::Sql, Promise::Invariants) => Checker::Rules {
-                writing_lines: client.scenario.iter().flat_map(|file| file.writes()).cloned().collect(),
+                writing_lines: client
+                    .scenario
+                    .iter()
+                    .flat_map(|file| {
+                        let workers =
+                            file.workers().iter().map(|worker| format!("the worker {}", quoted(&worker.name)));
+                        file.writes().iter().cloned().chain(workers)
+                    })
+                    .collect(),
+                least_scripts: match (&client.scenario, &client.story) {
+                    (Some(file), _) if !file.workers().is_empty() => 0,
+                    // A shrunk story has few, and a repair may refuse all but one of them.
+                    (_, Some(story)) => (story.turns.len() / 4).clamp(1, MIN_WRITES),
+                    _ => MIN_WRITES,
+                },
             },
             (Workload::Sql, _) => return instead("invariants, and choose the level with `isolation`"),
         });
         let keys = client.scenario.iter().flat_map(|file| file.simulated_keys());
-        judge.left_out.extend(keys.map(|key| format!("`{key}` of the SQL scenario: the file of the cluster decides")));
+        judge.left_out.extend(keys.filter_map(|key| match (client.has_own_server(), key) {
+            (false, _) => Some(format!("`{key}` of the SQL scenario: the file of the cluster decides")),
+            (true, "duration" | "faults") => None,
+            (true, _) => Some(format!("`{key}` of the file: PostgreSQL is one node, and only its connections fail")),
+        }));
         Ok(judge)
     }
 
@@ -156,9 +186,9 @@ impl Judge {
                 Some("stale reads: the promise allows them")
             }
             Checker::Workload(Counted::Set, _) => Some("the order of concurrent additions: only stale reads are found"),
-            Checker::Rules { .. } => {
-                Some("states between two queries of an invariant: a client cannot see each commit")
-            }
+            Checker::Rules { .. } => Some(
+                "a state between two commits that are under way together: a client queries the invariants after each answer",
+            ),
             _ => None,
         };
         Self { checker, left_out: left_out.into_iter().map(String::from).collect() }
@@ -172,14 +202,15 @@ impl Judge {
         let mut lines = Lines::read(history)?;
         let mut other_checks = Vec::new();
         let mut left_out = self.left_out.clone();
+        let interleaving = Interleaving::of(lines.operations.iter().filter_map(|it| it.statement.clone()));
         let (verdict, comparisons) = match &self.checker {
             _ if lines.operations.is_empty() => (Verdict::Vacuous("the history has no operation".to_owned()), 0),
             Checker::Linearizability(model) => objects::check(read(history, None)?, *model, &lines, &mut other_checks)?,
             Checker::Isolation(level) => transactions::check(read(history, None)?, *level, &lines)?,
             Checker::Workload(workload, rules) => workloads::check(read(history, Some(*workload))?, rules, &lines)?,
-            Checker::Rules { .. } => {
+            Checker::Rules { least_scripts, .. } => {
                 rules::mark_commits(&mut lines.operations);
-                rules::check(&lines)
+                rules::check(&lines, &interleaving, *least_scripts)
             }
         };
         let acknowledged = || lines.operations.iter().filter(|operation| operation.outcome == Outcome::Ok);
@@ -187,7 +218,7 @@ impl Judge {
             left_out.push("lost writes that no later read contradicts: the history has no final read".to_owned());
         }
         let writes = acknowledged().filter(|operation| operation.writes && !operation.is_final).count();
-        if let Checker::Rules { writing_lines } = &self.checker
+        if let Checker::Rules { writing_lines, .. } = &self.checker
             && !writing_lines.is_empty()
         {
             other_checks.push((Coverage::WRITES, writes as u64));
@@ -197,14 +228,25 @@ impl Judge {
         }
         // The writes of a scenario file can be in a rare branch, so only a whole sweep needs one.
         let needs_writes = !matches!(self.checker, Checker::Rules { .. });
+        // Workers without invariants read nothing if each loses its first statement. Their exit codes have been judged all the same.
+        let is_observed = acknowledged().any(|it| it.observes)
+            || interleaving.statements().any(|it| it.origin.is_worker && it.is_lost());
         let verdict = match verdict {
-            Verdict::Pass if needs_writes && writes < MIN_WRITES => too_few("acknowledged writes", writes, &lines),
-            Verdict::Pass if comparisons == 0 || !acknowledged().any(|operation| operation.observes) => {
+            Verdict::Pass if needs_writes && writes < MIN_WRITES => {
+                too_few("acknowledged writes", writes, MIN_WRITES, &lines)
+            }
+            Verdict::Pass if comparisons == 0 || !is_observed => {
                 Verdict::Vacuous("nothing was read that could show a violation".to_owned())
             }
             verdict => verdict,
         };
+        let told = lines
+            .rulings
+            .into_iter()
+            .find_map(|ruling| if let Ruling::Told(rows) = ruling { Some(rows) } else { None });
         Ok(Judgement {
+            interleaving,
+            told,
             verdict,
             operations: lines.operations,
             checker: self.checker.name(),
@@ -250,8 +292,8 @@ fn misfit(reading: &Reading) -> HistoryError {
     HistoryError { line: 1, reason }
 }
 
-fn too_few(what: &str, count: usize, lines: &Lines) -> Verdict {
+fn too_few(what: &str, count: usize, least: usize, lines: &Lines) -> Verdict {
     let failure = lines.operations.iter().rfind(|operation| operation.outcome != Outcome::Ok);
     let hint = failure.map_or_else(String::new, |operation| format!("; the last failure: {}", operation.text));
-    Verdict::Vacuous(format!("a test needs {MIN_WRITES} {what}, and this one has {count}{hint}"))
+    Verdict::Vacuous(format!("a test needs {least} {what}, and this one has {count}{hint}"))
 }

@@ -29,7 +29,14 @@ pub(super) fn check(
         Some(checkers::Verdict::Pass { comparisons }) => other_checks.push((second_opinion::NAME, comparisons)),
         Some(checkers::Verdict::Fail(Violation { checker, anomaly, message, evidence, .. })) => {
             other_checks.push((checker, 1));
-            verdict = Verdict::Violated(Symptom { checker, kind: anomaly, message, evidence, operations: Vec::new() });
+            verdict = Verdict::Violated(Symptom {
+                checker,
+                kind: anomaly,
+                message,
+                evidence,
+                operations: Vec::new(),
+                transactions: Vec::new(),
+            });
         }
         Some(checkers::Verdict::GaveUp { .. }) | None => {}
     }
@@ -50,6 +57,13 @@ fn search(objects: &Objects, model: Option<ModelName>, lines: &Lines) -> Checked
     let operations = lines.at(&core);
     let answers = stuck.frontier.iter().take(SHOWN_ANSWERS).map(|(_, answer)| format!("a possible answer: {answer}"));
     let evidence = operations.iter().map(|index| lines.operations[*index].cite()).chain(answers).collect();
-    let symptom = Symptom { checker: NAME, kind: "not-linearizable".to_owned(), message, evidence, operations };
+    let symptom = Symptom {
+        checker: NAME,
+        kind: "not-linearizable".to_owned(),
+        message,
+        evidence,
+        operations,
+        transactions: Vec::new(),
+    };
     Ok((Verdict::Violated(symptom), stuck.prefix.len() as u64 + 1))
 }

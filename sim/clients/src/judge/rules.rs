@@ -3,55 +3,54 @@
 use std::collections::BTreeMap;
 
 use checkers::history::Outcome;
-use engine::sql::{self, Category, Kind, Statement};
+use scenarios::file::interleaving::{Interleaving, Transaction as Interleaved};
 
-use super::{Lines, MIN_WRITES, Operation, Symptom, Verdict, too_few};
+use super::{Lines, Operation, Symptom, Verdict};
 use crate::history::Ruling;
 use crate::sql::WATCHER;
+use crate::sql::commits::Transaction;
 
-pub(super) fn check(lines: &Lines) -> (Verdict, u64) {
-    let counts = lines.rulings.iter().map(|ruling| comparisons(ruling, lines));
-    (verdict(lines), counts.fold(0, u64::saturating_add))
+/// The run is vacuous unless `least_scripts` have run to their end.
+pub(super) fn check(lines: &Lines, run: &Interleaving, least_scripts: usize) -> (Verdict, u64) {
+    let counts = lines.rulings.iter().map(|ruling| match ruling {
+        Ruling::Held(count) => *count,
+        Ruling::Broken { .. } => 1,
+        Ruling::Completed(_) | Ruling::Vacuous(_) | Ruling::Told(_) => 0,
+    });
+    (verdict(lines, run, least_scripts), counts.fold(0, u64::saturating_add))
 }
 
 /// The first objection counts: if the scripts did not run, a final invariant may be broken for that reason alone.
-fn verdict(lines: &Lines) -> Verdict {
+fn verdict(lines: &Lines, run: &Interleaving, least_scripts: usize) -> Verdict {
     let mut completed = 0;
     for ruling in &lines.rulings {
         match ruling {
             Ruling::Completed(count) => completed = *count,
-            Ruling::Held(_) => {}
+            Ruling::Held(_) | Ruling::Told(_) => {}
             Ruling::Vacuous(why) => return Verdict::Vacuous(why.clone()),
-            Ruling::Broken { process, name, message, evidence } => {
-                // A session stops at the first invariant that is broken.
-                let last_query =
-                    |process: u32| lines.operations.iter().rposition(|it| it.client == process.to_string());
-                let symptom = Symptom {
+            Ruling::Broken { process, name, message, evidence, serials, after } => {
+                let is_suspect =
+                    |it: &Interleaved| serials.contains(&it.origin.serial) || after.as_ref() == Some(&it.origin);
+                let transactions = run.blame(is_suspect);
+                let is_blamed = |operation: &Operation| {
+                    let origin = operation.statement.as_ref().map(|statement| &statement.origin);
+                    run.with_ids(&transactions).any(|blamed| Some(&blamed.origin) == origin)
+                };
+                return Verdict::Violated(Symptom {
                     checker: if process.is_some() { "invariant" } else { "assertion" },
                     kind: name.clone(),
                     message: message.clone(),
                     evidence: evidence.clone(),
-                    operations: process.and_then(last_query).into_iter().collect(),
-                };
-                return Verdict::Violated(symptom);
+                    operations: (0..lines.operations.len()).filter(|it| is_blamed(&lines.operations[*it])).collect(),
+                    transactions,
+                });
             }
         }
     }
-    if completed < MIN_WRITES { too_few("completed scripts", completed, lines) } else { Verdict::Pass }
-}
-
-/// How many evaluations of rules a ruling stands for.
-fn comparisons(ruling: &Ruling, lines: &Lines) -> u64 {
-    match ruling {
-        Ruling::Held(count) => *count,
-        Ruling::Broken { process: Some(process), .. } => {
-            let client = process.to_string();
-            let answered = lines.operations.iter().filter(|it| it.client == client && it.outcome == Outcome::Ok);
-            // The other statements of that session fill `sim.told`.
-            answered.filter(|it| sql::parse(&it.sql).is_ok_and(|it| it.category() == Category::Read)).count() as u64
-        }
-        Ruling::Broken { process: None, .. } => 1,
-        Ruling::Completed(_) | Ruling::Vacuous(_) => 0,
+    if completed < least_scripts {
+        super::too_few("completed scripts", completed, least_scripts, lines)
+    } else {
+        Verdict::Pass
     }
 }
 
@@ -67,41 +66,4 @@ pub(super) fn mark_commits(operations: &mut [Operation]) {
             transactions.remove(operation.client.as_str());
         }
     }
-}
-
-/// The present transaction of a session.
-#[derive(Default)]
-struct Transaction {
-    is_explicit: bool,
-    has_written: bool,
-}
-
-impl Transaction {
-    /// Returns whether the text commits a write.
-    fn follow(&mut self, text: &str) -> bool {
-        let mut commits = false;
-        for statement in sql::client::statements(text) {
-            let Ok(statement) = sql::parse(statement) else {
-                // Only the server knows what a statement like EXECUTE does.
-                self.has_written = true;
-                continue;
-            };
-            match statement.kind() {
-                Kind::Begin { .. } => self.is_explicit = true,
-                Kind::Commit => commits |= std::mem::take(self).has_written,
-                Kind::Rollback => *self = Self::default(),
-                _ => self.has_written |= may_write(&statement),
-            }
-        }
-        if !self.is_explicit {
-            commits |= std::mem::take(self).has_written;
-        }
-        commits
-    }
-}
-
-fn may_write(statement: &Statement) -> bool {
-    // A query that only takes locks is not read-only either, but that does not depend on its functions.
-    let calls_routine = !statement.is_read_only() && statement.is_read_only_with(|_| true);
-    calls_routine || matches!(statement.category(), Category::Write | Category::Definition)
 }

@@ -169,7 +169,7 @@ fn judge_sql(process: u32, script: &str, rulings: &[Value]) -> Judgement {
         |sql| ["invoke", "ok"].map(|phase| json!({ "type": phase, "process": process, "f": "sql", "value": sql }));
     let rulings = rulings.iter().map(|ruling| json!({ "ruling": ruling }));
     let lines: Vec<String> = script.split("; ").flat_map(call).chain(rulings).map(|line| line.to_string()).collect();
-    let judge = Judge::with(Checker::Rules { writing_lines: vec!["a.toml:9".to_owned()] });
+    let judge = Judge::with(Checker::Rules { writing_lines: vec!["a.toml:9".to_owned()], least_scripts: 3 });
     judge.check(lines.join("\n").as_bytes()).unwrap()
 }
 
@@ -191,7 +191,7 @@ fn only_committed_writes_of_scripts_count() {
 #[test]
 fn the_evaluations_of_a_broken_invariant_count() {
     let broken = json!({ "broken": { "process": 0, "name": "a", "message": "", "evidence": [] } });
-    assert_eq!(judge_sql(0, "SELECT 1; SELECT 1", &[broken, json!({ "held": 5 })]).comparisons, 7);
+    assert_eq!(judge_sql(0, "SELECT 1; SELECT 1", &[broken, json!({ "held": 5 })]).comparisons, 6);
 }
 
 #[test]

@@ -38,6 +38,7 @@ pub(super) fn check(reading: Reading, level: Level, lines: &Lines) -> Checked {
                 message: anomaly.message.clone(),
                 evidence: anomaly.evidence.clone(),
                 operations: anomaly.transactions.clone(),
+                transactions: Vec::new(),
             })
         }
     };
@@ -66,6 +67,7 @@ fn lost_write(history: &History, lines: &Lines) -> Option<Symptom> {
     let read = Operation { text, ..lines.operations[reader].clone() };
     Some(Symptom {
         checker: "durability",
+        transactions: Vec::new(),
         kind: "lost-write".to_owned(),
         message: format!("the append of {element} to list {key} was acknowledged, but is missing after the faults"),
         evidence: vec![

@@ -23,6 +23,7 @@ pub(super) fn check(reading: Reading, options: &Options, lines: &Lines) -> Check
             message: example.message.clone(),
             evidence,
             operations,
+            transactions: Vec::new(),
         })
     });
     Ok((verdict, report.compared as u64))

@@ -20,7 +20,7 @@ use sim_core::hardware::streams::stream;
 use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
 use sim_supervisor::dependencies::Dependencies;
 
-use crate::cluster::{Client, Cluster, Failover, shell};
+use crate::cluster::{Cluster, DURATIONS_US, Failover, shell};
 use crate::faults::Kind;
 use crate::scenario::{Scenario, fine_timer_slack_us};
 use crate::site::Hashes;
@@ -41,9 +41,9 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
     }
     faults.sort_by_key(|fault| fault.at);
     let mut hardware = draft("hardware");
-    Scenario {
+    let scenario = Scenario {
         seed,
-        cluster: with_isolation(cluster, draft("isolation").choose(IsolationLevel::ALL)),
+        cluster: with_choices(cluster, seed, draft("isolation").choose(IsolationLevel::ALL)),
         hashes: hashes.clone(),
         dependencies: Dependencies::default(),
         duration_us: cluster.duration_us,
@@ -54,18 +54,29 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
         faults,
         maintenance: draft("maintenance").maintenance(),
         has_priorities: hardware.below(3) == 0,
+    };
+    match scenario.cluster.story().filter(|_| cluster.file_on_postgres().is_some()) {
+        // The story has all the faults. Messages are so quick that its holds decide the order of the statements.
+        Some(story) => Scenario {
+            duration_us: story.end_us().clamp(*DURATIONS_US.start(), *DURATIONS_US.end()),
+            latency_us: 50,
+            // A commit keeps its locks and hides its writes for so long. Nothing else can hold back that of a single statement.
+            sync_us: hardware.choose(&[2_000, 5_000, 20_000]),
+            timer_slack_us: fine_timer_slack_us(),
+            faults: Vec::new(),
+            ..scenario
+        },
+        None => scenario,
     }
 }
 
-/// Writes the level into the cluster, if its files leave it open. So a trace names its level, and an older trace that names none
-/// still runs as SERIALIZABLE.
-fn with_isolation(cluster: &Arc<Cluster>, level: IsolationLevel) -> Arc<Cluster> {
-    if let Client::BuiltIn(client) = &cluster.client
-        && let Some(client) = client.with_drawn_isolation(level)
-    {
-        return Arc::new(Cluster { client: Client::BuiltIn(Box::new(client)), ..Cluster::clone(cluster) });
-    }
-    Arc::clone(cluster)
+/// Writes the story of a scenario file into the cluster, and the level if its files leave that open. So a trace names its level, and
+/// an older trace that names none still runs as SERIALIZABLE.
+fn with_choices(cluster: &Arc<Cluster>, seed: u64, level: IsolationLevel) -> Arc<Cluster> {
+    let (duration, allows_cuts) = (Duration::from_micros(cluster.duration_us), cluster.faults.contains(&Kind::Reset));
+    let client = cluster.built_in_client().and_then(|client| client.with_drawn_story(seed, duration, allows_cuts));
+    let with_level = |client: sim_clients::Client| client.with_drawn_isolation(level).unwrap_or(client);
+    client.map_or_else(|| Arc::clone(cluster), |client| Arc::new(cluster.with_client(with_level(client))))
 }
 
 /// Makes a kill or a power loss from its node, the call for which it waits, and how many of those it lets pass.

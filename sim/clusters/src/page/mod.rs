@@ -13,7 +13,7 @@ use crate::system::Programs;
 
 /// Plays a scenario, and returns its page. `replay` is the command that plays it again.
 pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
-    let Run { report, timeline } = Run::confirmed(scenario);
+    let Run { report, timeline, statements } = Run::confirmed(scenario);
     let title = format!("{}, seed {}", scenario.cluster.file, scenario.seed);
     let mut finding = report.outcome.finding().cloned();
     if let Some(finding) = &mut finding {
@@ -32,7 +32,7 @@ pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
     let parts = Parts {
         title: &title,
         style: include_str!("page.css"),
-        body: include_str!("page.html"),
+        body: &[include_str!("page.html"), &statements.run.side_by_side(&statements.blamed)].concat(),
         data: &data.to_string(),
         scripts: &[include_str!("page.js")],
     };

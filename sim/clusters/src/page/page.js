@@ -151,9 +151,24 @@ function choose(entry, block) {
   entry.mark?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
 }
 
+// A broken rule of a scenario file comes with a table of its transactions, which is shown first.
+function offerSideBySide() {
+  const table = document.getElementById('side-by-side');
+  if (!table) return;
+  byId('main').append(table);
+  byId('columns-choice').hidden = false;
+  const show = () => {
+    table.hidden = !byId('sides').checked;
+    byId('all').hidden = byId('sides').checked;
+  };
+  byId('sides').oninput = show;
+  show();
+}
+
 drawHeader();
 drawLanes();
 drawRows();
+offerSideBySide();
 zoom();
 byId('zoom').oninput = zoom;
 for (const id of ['query', 'logs', 'operations']) byId(id).oninput = filter;

@@ -92,7 +92,7 @@ fn a_trace_is_read_and_checked() {
         ("/scenario/cluster/programs/0", json!("no-such-server"), "cannot find the program"),
         ("/scenario/cluster/nodes", json!([]), "cluster.nodes: 0 is not within"),
         ("/scenario/faults/0/kind/pause/node", json!(7), "cannot be played"),
-        ("/format", json!(5), "use a newer version"),
+        ("/format", json!(6), "use a newer version"),
     ] {
         let mut trace: Value = serde_json::from_str(SAMPLE).unwrap();
         *trace.pointer_mut(pointer).unwrap() = value;
@@ -107,6 +107,14 @@ fn a_stored_trace_with_a_client_of_its_own_keeps_its_verdict() {
     let place = Place::with("");
     place.write("trace.json", SAMPLE);
     assert_eq!(place.json(1, "replay trace.json")["same_verdict"], true);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, user namespaces and ptrace"]
+fn a_stored_trace_on_postgres_keeps_its_verdict() {
+    let place = Place::with("");
+    place.write("trace.json", include_str!("../format-5.json"));
+    place.expect(1, "replay trace.json", "this is a race");
 }
 
 #[test]

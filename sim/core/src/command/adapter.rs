@@ -36,8 +36,11 @@ pub struct Adapter<S: System> {
     pub page: fn(&S::Scenario, &str) -> (String, Verdict),
     /// Whether `shrink` plays its candidates in other processes of this program, where it can end one that hangs.
     pub shrinks_in_workers: bool,
+    /// Gives the story of a trace to an edited scenario file, for `replay --scenario` and `verify --scenario`.
+    pub with_file: WithFile<S>,
 }
 
+type WithFile<S> = fn(&<S as System>::Scenario, &Path) -> anyhow::Result<<S as System>::Scenario>;
 type Draw<S> = fn(u64, &<S as System>::Overrides) -> Universe;
 type Search<S> = fn(&Options<S>, Tally<'_, S>) -> anyhow::Result<Summary<S>>;
 
@@ -61,6 +64,8 @@ pub(super) struct Offer {
     /// Only a subject with [its own subcommand](Adapter::of_subcommand) has it.
     pub subcommand_advice: Option<&'static str>,
     pub is_its_file: Option<fn(&[u8]) -> bool>,
+    /// The value of `--on` that chooses it.
+    pub database: Option<&'static str>,
 }
 
 impl Offer {
@@ -92,6 +97,7 @@ impl<S: System> Adapter<S> {
                 is_instrumented: false,
                 subcommand_advice: None,
                 is_its_file: None,
+                database: None,
             },
             overrides,
             branching,
@@ -101,6 +107,7 @@ impl<S: System> Adapter<S> {
             show: story::text::<S>,
             page: story::page::<S>,
             shrinks_in_workers: false,
+            with_file: |_, _| bail!("a trace of `{}` has no scenario file: leave out --scenario", S::NAME),
         }
     }
 
@@ -125,6 +132,23 @@ impl<S: System> Adapter<S> {
     pub fn for_files(mut self, is_its_file: fn(&[u8]) -> bool) -> Self {
         self.offer.is_its_file = Some(is_its_file);
         self
+    }
+
+    /// Lets `--on` with this name choose this subject.
+    #[must_use]
+    pub fn on_database(mut self, name: &'static str) -> Self {
+        self.offer.database = Some(name);
+        self
+    }
+
+    /// Like [`Self::open`]. With an edited scenario file, the trace still has its old verdict and digest.
+    fn open_with(&self, file: &Saved, edited: Option<&Path>) -> anyhow::Result<Trace<S>> {
+        let Some(edited) = edited else { return self.open(file) };
+        let trace = Trace::<S>::parse(file)?;
+        let scenario = (self.with_file)(&trace.scenario, edited)?;
+        S::validate(&scenario).with_context(|| format!("{} does not fit the trace", edited.display()))?;
+        (self.prepare)(&scenario)?;
+        Ok(Trace { scenario, ..trace })
     }
 
     fn open(&self, file: &Saved) -> anyhow::Result<Trace<S>> {
@@ -293,9 +317,9 @@ impl<S: System> Subject for Adapter<S> {
         match command {
             Command::Sweep(sweep) => self.sweep(sweep, all),
             Command::Merge { merge, verbose, .. } => merge.run_in::<S>(files, Detail::of(*verbose)),
-            Command::Replay { json, log, .. } => {
+            Command::Replay { scenario, json, log, .. } => {
                 let detail = log.detail(&self.offer)?;
-                runs::replay_in(&self.open(&files[0])?, *json, detail)
+                runs::replay_in(&self.open_with(&files[0], scenario.as_deref())?, scenario.is_some(), *json, detail)
             }
             Command::Shrink(shrink) => {
                 self.open(&files[0])?;
@@ -306,7 +330,7 @@ impl<S: System> Subject for Adapter<S> {
                 showing::announce(&trace);
                 Ok(showing::tell(&trace, self.show, &mut print)?.exit_code())
             }
-            Command::Verify(verify) => verify.run(&files[0], &self.open(&files[0])?),
+            Command::Verify(verify) => verify.run(&files[0], &self.open_with(&files[0], verify.scenario.as_deref())?),
             Command::Report { out, .. } => self.report(&files[0], out),
             Command::Why(why) => self.why(&self.open(&files[0])?.scenario, why),
         }

@@ -18,6 +18,9 @@ pub struct Choices {
     /// A workload, or a scenario file of SQL or of other servers
     #[arg(long, value_name = "NAME|FILE")]
     scenario: Option<String>,
+    /// The database under a scenario file of SQL: Orrery's simulated cluster, or the installed PostgreSQL [default: orrery]
+    #[arg(long, value_name = "orrery|postgres", requires = "scenario")]
+    on: Option<String>,
     /// The isolation level of a scenario file: read-committed, snapshot or serializable
     #[arg(long, value_name = "LEVEL")]
     isolation: Option<String>,
@@ -61,6 +64,7 @@ pub enum Flag {
     Ops,
     Mode,
     Protocol,
+    On,
 }
 
 impl Flag {
@@ -73,6 +77,7 @@ impl Flag {
         Self::Ops,
         Self::Mode,
         Self::Protocol,
+        Self::On,
     ];
 
     pub(super) fn name(self) -> String {
@@ -91,6 +96,7 @@ impl Choices {
             Flag::Ops => &self.ops,
             Flag::Mode => &self.mode,
             Flag::Protocol => &self.protocol,
+            Flag::On => &self.on,
         };
         value.as_deref()
     }

@@ -88,6 +88,9 @@ pub(super) enum Command {
     Replay {
         /// The trace, written by `--trace` or by a search
         path: PathBuf,
+        /// Play the same clients, transactions and faults with this edited scenario file
+        #[arg(long, value_name = "FILE")]
+        scenario: Option<PathBuf>,
         /// Print the result as JSON
         #[arg(long)]
         json: bool,
@@ -214,10 +217,11 @@ impl CommandLine {
                 files.iter().try_for_each(|file| FileKind::Results.require(file))?;
                 return all.of_file(&files[0])?.run(command, &files, all);
             }
-            Command::Replay { path, json, log } => {
+            Command::Replay { path, scenario, json, log } => {
                 (self.start_log)(log.verbose)?;
                 let file = Saved::read(path)?;
                 if FileKind::of(&file).is_none()
+                    && scenario.is_none()
                     && let Some(result) = (self.replay_other)(&file, *json)
                 {
                     return result;

@@ -77,10 +77,16 @@ pub(super) fn play_universe(
 
 /// Plays a trace, and tells whether its verdict and its digest are the same.
 pub fn replay<S: System>(trace: &Trace<S>, json: bool) -> anyhow::Result<u8> {
-    replay_in(trace, json, Detail::Full)
+    replay_in(trace, false, json, Detail::Full)
 }
 
-pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail) -> anyhow::Result<u8> {
+/// `is_edited` says that the scenario is no longer the one that has given the trace its verdict and its digest.
+pub(super) fn replay_in<S: System>(
+    trace: &Trace<S>,
+    is_edited: bool,
+    json: bool,
+    detail: Detail,
+) -> anyhow::Result<u8> {
     let universe = Universe::of::<S>(trace.scenario.clone());
     if !json {
         print(&detail.scenario(universe.seed(), &universe.describe()))?;
@@ -90,7 +96,7 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail)
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);
     let same_digest = incomparable.is_none() && report.digest == trace.digest;
-    let differences = differences(trace, &report.digest);
+    let differences = if is_edited { Vec::new() } else { differences(trace, &report.digest) };
     if json {
         let result = serde_json::json!({
             "report": report,
@@ -111,6 +117,10 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, json: bool, detail: Detail)
                     "The failure may still be there: `{command} verify` searches the neighbours of this trace.\n"
                 ))?;
             }
+        }
+        if is_edited && report.outcome.is_pass() {
+            let command = program::command();
+            print(&format!("An edit also moves the timing: `{command} verify` with --scenario tries other ones.\n"))?;
         }
         print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
         print(&format!(

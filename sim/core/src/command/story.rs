@@ -26,7 +26,9 @@ fn play<S: System>(scenario: &S::Scenario) -> Sections {
 
 pub(super) fn text<S: System>(scenario: &S::Scenario) -> (String, Verdict) {
     let Sections { drawn, story, result, outcome } = play::<S>(scenario);
-    let found = outcome.finding().map(|finding| report::headline(finding) + "\n").unwrap_or_default();
+    // The finding itself, with its evidence, follows the story.
+    let opening = |finding| format!("the run ends in {}\n{}\n", outcome.signature(), report::short_message(finding));
+    let found = outcome.finding().map(opening).unwrap_or_default();
     (format!("{found}{drawn}\nwhat happens\n{story}\n{result}"), outcome)
 }
 

@@ -108,6 +108,7 @@ impl Subjects {
     /// Returns the subject that the options name, and refuses those that it does not take.
     pub(super) fn choose(&self, choices: &Choices) -> anyhow::Result<&dyn Subject> {
         let of_file = self.of_scenario(choices)?;
+        let of_file = choices.parse(Flag::On, |name| self.on_database(name))?.or(of_file);
         let subject = match &choices.system {
             Some(name) => self.named(name).with_context(|| {
                 format!(
@@ -117,8 +118,18 @@ impl Subjects {
             })?,
             None => of_file.unwrap_or(&*self.0[0]),
         };
+        if let Some(database) = choices.text(Flag::On)
+            && subject.offer().database != Some(database)
+        {
+            bail!("the system `{}` does not run on {database}: leave out --system or --on", subject.offer().name);
+        }
         subject.offer().check(choices)?;
         Ok(subject)
+    }
+
+    fn on_database(&self, name: &str) -> Result<&dyn Subject, String> {
+        let subject = self.0.iter().map(Box::as_ref).find(|subject| subject.offer().database == Some(name));
+        subject.ok_or_else(|| suggest(name, self.offers().filter_map(|offer| offer.database)))
     }
 
     fn of_scenario(&self, choices: &Choices) -> anyhow::Result<Option<&dyn Subject>> {

@@ -40,6 +40,9 @@ const LEAST_HANG_LIMIT: Duration = Duration::from_secs(10);
 pub(super) struct Verify {
     /// The trace. A shrunk one is much faster
     pub path: PathBuf,
+    /// Play them with this edited scenario file
+    #[arg(long, value_name = "FILE", conflicts_with = "record")]
+    pub scenario: Option<PathBuf>,
     /// How many neighbours to play
     #[arg(long, value_name = "COUNT", default_value_t = 2_000)]
     neighbours: u32,
@@ -171,7 +174,7 @@ impl Verify {
         };
         let too_few_runs =
             matches!(verdict, Conclusion::Pass) && expected_failures(&before, &now) < CONVINCING_FAILURES;
-        let differences = runs::differences(trace, &own.digest);
+        let differences = if self.scenario.is_some() { Vec::new() } else { runs::differences(trace, &own.digest) };
         Verification { verdict, now, before, outcomes: tally.outcomes, too_few_runs, differences }.print(self.json)
     }
 

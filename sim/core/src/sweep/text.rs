@@ -12,8 +12,8 @@ use super::statistics::{Round, percent, rule_of_three, wilson};
 use super::summary::VARIATION;
 use crate::brief::Detail;
 use crate::overlaps::{PREFIX, with_missing_pairs};
-use crate::program;
 use crate::report::{faults, number, seconds};
+use crate::{caveats, program};
 
 impl Failure {
     /// Returns the verdict and the command that replays the failure.
@@ -97,7 +97,11 @@ impl Figures<'_> {
         let under = number(counts.committed_under_fault);
         row(0, "", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
         row(4, "checked", by_name(self.checks));
-        let (pairs, probes): (Vec<_>, Vec<_>) = self.probes.iter().partition(|(name, _)| name.starts_with(PREFIX));
+        for line in caveats::lines(self.probes).filter(|_| self.failures.is_empty()) {
+            row(3, caveats::LABEL, line);
+        }
+        let probes = self.probes.iter().filter(|(name, _)| !name.starts_with(caveats::PREFIX));
+        let (pairs, probes): (Vec<_>, Vec<_>) = probes.partition(|(name, _)| name.starts_with(PREFIX));
         let (checks, probes): (Vec<_>, Vec<_>) =
             probes.into_iter().partition(|(name, _)| name.starts_with(check::PREFIX));
         row(usize::from(!probes.is_empty()), "probes", reached(&probes, "passed"));

@@ -36,8 +36,19 @@ const SCRIPTS: [&str; 10] = [
 
 /// Returns the page as one HTML document.
 pub fn render(report: &Report) -> String {
+    render_with(report, "")
+}
+
+/// `side_by_side` is the table of the transactions that have broken a rule.
+pub(crate) fn render_with(report: &Report, side_by_side: &str) -> String {
     let data = serde_json::to_string(report).expect("a report is plain data");
-    frame::page(&Parts { title: &report.title, style: STYLE, body: BODY, data: &data, scripts: &SCRIPTS })
+    frame::page(&Parts {
+        title: &report.title,
+        style: STYLE,
+        body: &[BODY, side_by_side].concat(),
+        data: &data,
+        scripts: &SCRIPTS,
+    })
 }
 
 /// Returns the page with a further part: its data, which becomes `run.live`, its HTML, its style and its script. This page may

@@ -11,7 +11,7 @@ function fillHead() {
   document.body.classList.add(run.passed ? 'passed' : 'failed');
   write(element('badge'), run.passed ? 'pass' : run.class);
   write(element('title'), run.title);
-  write(element('anomaly'), run.passed ? 'Nothing was found' : titled(run.anomaly || run.class));
+  write(element('anomaly'), run.passed ? 'Nothing was found' : titled(run.class === 'rule' ? `broken rule: ${run.anomaly}` : run.anomaly || run.class));
   write(
     element('message'),
     run.message || (run.passed ? 'Every checker has judged this universe, and found nothing.' : ''),
@@ -218,6 +218,8 @@ function comparison() {
 
 function fillTabs() {
   const tabs = [];
+  const sideBySide = document.getElementById('side-by-side');
+  if (sideBySide) tabs.push(['Side by side', make('div', '', sideBySide)]);
   if (run.passing) tabs.push(['The nearest run that passes', comparison()]);
   if (run.odds) tabs.push(['When it became certain', oddsPlot()]);
   if (!run.passed || run.evidence.length) tabs.push(['The scenario', drawnTable()]);

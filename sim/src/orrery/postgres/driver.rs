@@ -136,11 +136,14 @@ impl Client for Driver {
         } else {
             read(&mut socket).await
         };
-        let Some(answer) = answer else {
+        let waited_for = self.universe.system.lock_waits.take(socket.session());
+        if answer.is_some() {
+            self.socket = Some(socket);
+        } else {
             self.hang_up(socket);
-            return lost();
-        };
-        self.socket = Some(socket);
+        }
+        let mut answer = answer.unwrap_or_else(lost);
+        answer.waited_for = waited_for;
         answer
     }
 }

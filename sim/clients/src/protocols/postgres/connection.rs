@@ -21,6 +21,8 @@ pub struct Connection {
     wire: Wire,
     /// What the server calls its version.
     pub version: String,
+    /// The number of the server's process.
+    pub(super) process: i32,
 }
 
 /// Why a connection is of no more use.
@@ -39,7 +41,7 @@ pub enum Broken {
 impl Connection {
     pub fn open(address: &Address, application: &str, timeout: Duration) -> Result<Self, Broken> {
         let wire = Wire::open((address.host.as_str(), address.port), timeout)?;
-        let mut connection = Self { wire, version: String::new() };
+        let mut connection = Self { wire, version: String::new(), process: 0 };
         let settings = [
             ("user", address.user.as_str()),
             ("database", &address.database),
@@ -51,6 +53,7 @@ impl Connection {
         loop {
             match connection.read()? {
                 Backend::ParameterStatus { name, value } if name == "server_version" => connection.version = value,
+                Backend::KeyData(key) => connection.process = key.process,
                 Backend::ReadyForQuery(_) => return Ok(connection),
                 _ => {}
             }
@@ -152,6 +155,5 @@ pub fn is_in_doubt(error: &Error) -> bool {
 
 /// The statement that sets the level of a connection.
 pub fn set_isolation(level: IsolationLevel) -> String {
-    let level = if level == IsolationLevel::Snapshot { "repeatable read" } else { &level.to_string() };
-    format!("SET default_transaction_isolation = '{level}'")
+    format!("SET default_transaction_isolation = '{}'", level.in_sql())
 }

@@ -32,6 +32,18 @@ impl Postgres {
         Ok(Some(server))
     }
 
+    /// For a session that must not disturb the others: it neither waits for their locks nor takes part in their conflicts.
+    pub fn open_read_only(target: &Target<'_>) -> Result<Option<Self>, Failure> {
+        let Some(mut server) = Self::open(target)? else { return Ok(None) };
+        let level = set_isolation(IsolationLevel::ReadCommitted);
+        server.run(&format!("{level}; SET default_transaction_read_only = on; SET lock_timeout = '1ms'"))?;
+        Ok(Some(server))
+    }
+
+    pub fn process(&self) -> i32 {
+        self.0.process
+    }
+
     /// Makes a request that may commit. An error that stays in the reply has certainly aborted its transaction.
     pub fn ask(&mut self, request: impl FnOnce(&mut Connection) -> Result<Reply, Broken>) -> Result<Reply, Failure> {
         match request(&mut self.0) {

@@ -1,0 +1,220 @@
+//! Stands between the workers of an application and PostgreSQL. It does for their statements what [`scripts`](super::scripts) does
+//! for its own: holds them back, cuts connections at commits, prints them, and has the invariants checked.
+//!
+//! Each worker has a [port](port_of) of its own, which tells whose connection it is. Each connection has a thread for each direction.
+//! The bytes pass unchanged, except that encryption is declined and the login gets the isolation level of the file.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use engine_postgres::message::{Backend, Frontend, Greeting, Status};
+use scenarios::Failure;
+use scenarios::file::interleaving::{Origin, Reply, Statement};
+
+use super::commits::{Transaction, is_committed};
+use super::story::{Progress, Story};
+use super::tap::{Answered, Tap};
+use super::watcher::{Watcher, lock};
+use crate::history::Event;
+use crate::phases::{Job, Stop, in_threads, session_thread};
+
+/// The port of the worker with this number, on the host of the clients.
+pub fn port_of(worker: u32) -> u16 {
+    6_000 + worker as u16
+}
+
+/// The connections of worker 3 are the clients 3, 103, 203 and so on of the history.
+const CONNECTION_STEP: usize = 100;
+
+struct Worker<'a> {
+    progress: Mutex<Progress<'a>>,
+    /// How many [parts](Origin::part) have begun.
+    parts: AtomicU32,
+}
+
+/// Serves for ever. It returns only if it cannot listen.
+pub(super) fn serve(job: &Job, story: &Story, watcher: &Watcher<'_>) -> Result<(), Stop> {
+    let listen = |number: u32| -> io::Result<()> {
+        let turn = &story.turns[number as usize];
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port_of(turn.session)))?;
+        let worker = &Worker { progress: Mutex::new(Progress::of(turn)), parts: AtomicU32::new(0) };
+        std::thread::scope(|scope| {
+            for id in (turn.session..).step_by(CONNECTION_STEP) {
+                let program = listener.accept()?.0;
+                // A program whose connection fails says so itself.
+                session_thread().spawn_scoped(scope, move || _ = relay(job, watcher, worker, program, id))?;
+            }
+            Ok(())
+        })
+    };
+    let results = in_threads(story.turns.len() as u32, listen)?;
+    results.into_iter().collect::<Result<(), _>>().map_err(|error| Stop::Mistake(format!("the relay fails: {error}")))
+}
+
+fn relay(job: &Job, watcher: &Watcher<'_>, worker: &Worker<'_>, program: TcpStream, id: u32) -> io::Result<()> {
+    let mut received = BytesMut::new();
+    let mut greeting = loop {
+        match Greeting::decode(&mut received).map_err(io::Error::other)? {
+            None => receive(&program, &mut received)?,
+            Some(Greeting::Tls | Greeting::Gssapi) => (&program).write_all(b"N")?,
+            Some(greeting) => break greeting,
+        }
+    };
+    if let (Greeting::Startup { settings, .. }, Some(level)) = (&mut greeting, job.client.imposed_isolation()) {
+        // PostgreSQL applies the options from first to last, so the program's own choice still holds.
+        let level = level.in_sql().replace(' ', "\\ ");
+        settings
+            .entry("options".into())
+            .or_default()
+            .insert_str(0, &format!("-c default_transaction_isolation={level} "));
+    }
+    let (server, mut bytes) = (TcpStream::connect((job.nodes[0], job.client.port()))?, BytesMut::new());
+    greeting.encode(&mut bytes);
+    (&server).write_all(&bytes)?;
+    let state = State { tap: Tap::new(), transaction: Transaction::default(), part: None, running: None };
+    let event = Event { process: id, node: 1, function: "sql", key: None, is_final: false };
+    let connection = Connection { watcher, worker, event, program, server, state: Mutex::new(state) };
+    std::thread::scope(|scope| {
+        session_thread().spawn_scoped(scope, || connection.close_after(connection.pass_answers()))?;
+        connection.close_after(connection.pass_requests(received))
+    })
+}
+
+struct Connection<'a, 'job, 'story> {
+    watcher: &'a Watcher<'job>,
+    worker: &'a Worker<'story>,
+    event: Event<'static>,
+    program: TcpStream,
+    server: TcpStream,
+    state: Mutex<State>,
+}
+
+struct State {
+    tap: Tap,
+    transaction: Transaction,
+    /// `None` after a commit, until the next statement.
+    part: Option<u32>,
+    running: Option<Running>,
+}
+
+struct Running {
+    statement: Statement,
+    commits: bool,
+    /// Whether the program must not get the answer.
+    is_cut: bool,
+}
+
+impl Connection<'_, '_, '_> {
+    fn pass_requests(&self, mut received: BytesMut) -> io::Result<()> {
+        loop {
+            let mut bytes = BytesMut::new();
+            while let Some(mut message) = next_message(&mut received) {
+                bytes.extend_from_slice(&message);
+                let (mut state, is_call) = (lock(&self.state), message[0] == b'F');
+                let is_due = match Frontend::decode(&mut message, usize::MAX) {
+                    Ok(Some(message)) => state.tap.send(message),
+                    // The server decides what any other message means.
+                    _ => is_call && state.tap.complete_request(),
+                };
+                let Some(sql) = state.tap.current().filter(|_| is_due) else { continue };
+                let commits = state.transaction.follow(&sql);
+                drop(state);
+                let (hold_us, cut) = lock(&self.worker.progress).next(commits);
+                std::thread::sleep(Duration::from_micros(hold_us));
+                self.begin(&mut lock(&self.state), &sql, commits, cut.is_some());
+                if cut.is_some_and(|cut| !cut.is_after) {
+                    return Ok(());
+                }
+            }
+            (&self.server).write_all(&bytes)?;
+            receive(&self.program, &mut received)?;
+        }
+    }
+
+    fn pass_answers(&self) -> io::Result<()> {
+        let mut received = BytesMut::new();
+        loop {
+            receive(&self.server, &mut received)?;
+            let mut bytes = BytesMut::new();
+            while let Some(mut message) = next_message(&mut received) {
+                let mut state = lock(&self.state);
+                let is_cut = state.running.as_ref().is_some_and(|running| running.is_cut);
+                bytes.extend_from_slice(if is_cut { &[] } else { &message });
+                let decoded = Backend::decode(&mut message).ok().flatten();
+                let Some(answered) = decoded.and_then(|message| state.tap.receive(message)) else { continue };
+                let committer = self.end(&mut state, Some(answered));
+                // A request that was sent early is neither held nor cut.
+                if let Some(sql) = state.tap.current().filter(|_| !is_cut) {
+                    let commits = state.transaction.follow(&sql);
+                    self.begin(&mut state, &sql, commits, false);
+                }
+                drop(state);
+                if let Some(origin) = committer {
+                    self.watcher.check(Some(&origin));
+                }
+                if is_cut {
+                    return Ok(());
+                }
+            }
+            (&self.program).write_all(&bytes)?;
+        }
+    }
+
+    fn begin(&self, state: &mut State, sql: &str, commits: bool, is_cut: bool) {
+        let (turn, mut origin) = (lock(&self.worker.progress).turn, Origin::default());
+        (origin.client, origin.serial, origin.is_worker) = (turn.session.into(), turn.call.serial, true);
+        origin.name.clone_from(&turn.call.name);
+        origin.part = *state.part.get_or_insert_with(|| self.worker.parts.fetch_add(1, Ordering::Relaxed));
+        let statement = Statement::new(origin, self.event.process.into(), sql, self.watcher.now_ns());
+        self.watcher.begin(&self.event, &statement, state.tap.process);
+        state.running = Some(Running { statement, commits, is_cut });
+    }
+
+    /// Ends the running statement, with or without the server's answer. Returns its origin if it has committed a write.
+    fn end(&self, state: &mut State, answered: Option<Answered>) -> Option<Origin> {
+        let Running { mut statement, commits, is_cut } = state.running.take()?;
+        let has_committed = commits && answered.as_ref().is_some_and(|answered| is_committed(&answered.result));
+        let (result, is_in_transaction) = match answered.filter(|_| !is_cut) {
+            Some(Answered { result, status }) => (result.map_err(Failure::Failed), status != Status::Idle),
+            None => (Err(Failure::Unknown { reason: "the connection is lost".to_owned() }), false),
+        };
+        statement.reply = Some(Reply::new(self.watcher.now_ns(), &result, is_in_transaction));
+        statement.unseen_commit_ns = (is_cut && has_committed).then(|| self.watcher.now_ns());
+        self.watcher.end(&self.event, &mut statement);
+        if !is_in_transaction {
+            state.transaction = Transaction::default();
+        }
+        state.part.take_if(|_| has_committed);
+        has_committed.then_some(statement.origin)
+    }
+
+    /// When one direction ends, the other one does too.
+    fn close_after(&self, result: io::Result<()>) -> io::Result<()> {
+        self.end(&mut lock(&self.state), None);
+        // A socket that its peer has closed refuses this, and needs it no more.
+        _ = [&self.program, &self.server].map(|socket| socket.shutdown(Shutdown::Both));
+        result
+    }
+}
+
+/// Waits for more bytes. The end of the stream is an error.
+fn receive(mut socket: &TcpStream, received: &mut BytesMut) -> io::Result<()> {
+    let mut buffer = [0; 16 << 10];
+    match socket.read(&mut buffer)? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        length => {
+            received.extend_from_slice(&buffer[..length]);
+            Ok(())
+        }
+    }
+}
+
+/// Takes the first message, if it is whole: a letter, a length that counts itself, and the fields.
+fn next_message(received: &mut BytesMut) -> Option<BytesMut> {
+    let length = 1 + u32::from_be_bytes(*received.get(1..)?.first_chunk()?).max(4) as usize;
+    (received.len() >= length).then(|| received.split_to(length))
+}

@@ -1,0 +1,122 @@
+//! The workers of an application: how they start, and what their exits mean.
+
+use std::ops::Range;
+
+use checkers::history::Outcome as Answer;
+use scenarios::file::interleaving::{Ending, Interleaving, Reply, Statement, with_answer};
+use scenarios::file::{quoted, slug};
+use sim_clients::{Turn, port_of};
+use sim_core::verdict::{Finding, Verdict};
+use sim_supervisor::cluster::{self as supervised, EventKind, Exit, Lifetime, Line, Outcome};
+
+use crate::cluster::{Cluster, shell};
+use crate::postgres;
+use crate::timeline::{Timeline, What, printable};
+use crate::verdict::finding;
+
+/// The relay comes before the workers among the clients of a plan.
+pub(crate) const FIRST: usize = 1;
+
+/// How many of a worker's last lines a finding quotes.
+const QUOTED: usize = 8;
+
+/// With these codes, a shell says that it cannot run or find a program.
+const NOT_STARTED: [Exit; 2] = [Exit::Code(126), Exit::Code(127)];
+
+/// The turn and the command of each worker.
+pub(crate) fn of(cluster: &Cluster) -> Vec<(&Turn, &str)> {
+    let (Some(file), Some(story)) = (cluster.file(), cluster.story()) else { return Vec::new() };
+    let command = |name: &str| Some(file.workers().iter().find(|worker| worker.name == name)?.command.as_str());
+    story.turns.iter().filter_map(|turn| Some((turn, command(&turn.call.name)?))).collect()
+}
+
+/// Among the clients of a plan.
+pub(crate) fn places(cluster: &Cluster) -> Range<usize> {
+    FIRST..FIRST + of(cluster).len()
+}
+
+fn name(turn: &Turn) -> String {
+    format!("worker {} ({})", turn.session, quoted(&turn.call.name))
+}
+
+/// `like` has the host and the variables of all clients.
+pub(crate) fn client(turn: &Turn, command: &str, like: &supervised::Client) -> supervised::Client {
+    let command = shell(&format!("sleep {:.6}\n{command}", turn.start_us as f64 / 1e6));
+    let mut client = supervised::Client::new(name(turn), like.address, command);
+    client.lifetime = Lifetime::MayFail;
+    client.environment = postgres::variables(port_of(turn.session));
+    client.environment.extend(like.environment.get_key_value("SEED").map(|(name, seed)| (name.clone(), seed.clone())));
+    client.environment.insert("WORKER".into(), turn.session.to_string());
+    // The compiled modules are on the disk of the server, which only that may change.
+    client.environment.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
+    client
+}
+
+/// The verdict on the first worker that has failed, or that never reached the database. It comes with the transactions to show.
+pub(crate) fn judge(
+    cluster: &Cluster,
+    outcome: &Outcome,
+    run: &Interleaving,
+    timeline: &Timeline,
+) -> Option<(Verdict, Vec<u64>)> {
+    let workers = of(cluster);
+    let of_exits = outcome.events.iter().find_map(|event| {
+        let EventKind::ClientExited { client, exit } = event.kind else { return None };
+        let (turn, command) = workers.get(client.checked_sub(FIRST)?)?;
+        let statements: Vec<&Statement> = run.statements().filter(|it| it.origin.serial == turn.call.serial).collect();
+        let printed = &outcome.clients[client];
+        let mut lines: Vec<&Line> = printed.output.iter().chain(&printed.errors).collect();
+        lines.sort_by_key(|line| line.time);
+        let evidence =
+            lines[lines.len().saturating_sub(QUOTED)..].iter().map(|line| format!("| {}", printable(&line.text)));
+        let found = |anomaly: &str, what: String| Finding {
+            evidence: evidence.collect(),
+            ..finding("worker", anomaly, &format!("{} {what}", name(turn)), timeline)
+        };
+        if NOT_STARTED.contains(&exit) {
+            let what =
+                format!("{exit}, so a program of `{command}` is missing: install it, or add its directory to PATH");
+            Some((Verdict::Vacuous(found("missing-program", what)), Vec::new()))
+        } else if statements.is_empty() {
+            let what = format!("{exit} without sending a statement: it must connect to $DATABASE_URL, without TLS");
+            Some((Verdict::Vacuous(found("no-connection", what)), Vec::new()))
+        } else if exit == Exit::Code(0) || turn.cut.is_some() && has_given_up(&statements) {
+            None
+        } else {
+            let last = statements.iter().max_by_key(|it| it.sent_ns).map(|it| &it.origin);
+            let shown = run.blame(|transaction| Some(&transaction.origin) == last);
+            Some((Verdict::Rule(found(&slug(&turn.call.name), exit.to_string())), shown))
+        }
+    });
+    of_exits.or_else(|| {
+        let error = wrong_statement(run).filter(|_| !workers.is_empty())?;
+        let message = "a statement of a worker is wrong, and no worker has committed a write";
+        let has_write = timeline
+            .entries
+            .iter()
+            .any(|it| matches!(it.what, What::Operation { writes: true, answer: Answer::Ok, .. }));
+        let found =
+            Finding { evidence: vec![printable(&error)], ..finding("worker", "failed-statements", message, timeline) };
+        (!has_write).then_some((Verdict::Vacuous(found), Vec::new()))
+    })
+}
+
+/// Whether a worker has done nothing more after it has lost a connection. It may exit with an error then, and the invariants still
+/// judge what it has left.
+fn has_given_up(statements: &[&Statement]) -> bool {
+    let Some(lost) = statements.iter().find(|it| it.is_lost()) else { return false };
+    !statements.iter().any(|it| it.sent_ns > lost.sent_ns && it.is_done() && !is_housekeeping(it))
+}
+
+/// A pool may open a new connection before its program exits.
+fn is_housekeeping(statement: &Statement) -> bool {
+    let first_word = statement.sql.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
+    first_word.is_none_or(|word| ["set", "begin", "rollback"].iter().any(|it| word.eq_ignore_ascii_case(it)))
+}
+
+/// The first statement with an error of the class of syntax errors and unknown names, which other data would not cure.
+fn wrong_statement(run: &Interleaving) -> Option<String> {
+    let is_wrong = |reply: &Reply| matches!(&reply.ending, Ending::Error { sqlstate } if sqlstate.starts_with("42"));
+    let statement = run.statements().find(|it| it.reply.as_ref().is_some_and(is_wrong))?;
+    Some(with_answer(&statement.sql, statement.reply.as_ref()))
+}
