@@ -13,6 +13,7 @@ mod kept_digests;
 mod live_view;
 mod long_queries;
 mod manual;
+mod on_postgres;
 mod plants;
 mod program;
 mod protocol;
