@@ -123,7 +123,7 @@ fn on_postgres<'a>(clients: impl Iterator<Item = &'a Client>) -> Vec<String> {
 fn ask_worker(plan: &Plan, disks: &[u8]) -> Vec<u8> {
     let mut worker =
         Command::new(PROGRAM).arg("cluster-worker").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    worker.stdin.take().unwrap().write_all(&[&postcard::to_stdvec(plan).unwrap(), disks].concat()).unwrap();
+    worker.stdin.take().unwrap().write_all(&[&postcard::to_stdvec(&(plan, false)).unwrap(), disks].concat()).unwrap();
     let answer = worker.wait_with_output().unwrap().stdout;
     let (header, rest) = postcard::take_from_bytes::<Result<u64, sim_supervisor::Error>>(&answer).unwrap();
     header.unwrap();

@@ -150,7 +150,8 @@ fn a_report_shows_the_statements_and_the_odds_in_a_browser() {
     let mut tab = Tab::open(&folder.path("profile"), &format!("file://{}", folder.path("failures/1.html").display()));
     assert_has(&tab.wait("#evidence", |evidence| !evidence.is_empty()), &["count = 2", "→ taken = 0"]);
     let found = seconds(&tab.wait("#clock", |clock| seconds(clock) > 0.0));
-    tab.click("#tabs button:nth-child(2)");
+    assert_has(&tab.wait("#side-by-side", |table| !table.is_empty()), &["→ taken = 0", "COMMIT"]);
+    tab.click("#tabs button:nth-child(3)");
     let certain = seconds(&tab.wait("p:last-child > .turn", |turn| !turn.is_empty()));
     tab.click("p:last-child > .turn");
     tab.wait("#clock", |clock| seconds(clock) == certain);
