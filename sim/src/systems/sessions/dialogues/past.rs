@@ -67,8 +67,10 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             (0..7, _) => dialogue.write(&mut writer)?,
             (7..10, _) => NOW.set(NOW.get() + dialogue.scene.choose(&[1, 1, 2, 1_500])),
             (10, _) if dialogue.scene.one_in(3) => {
-                dialogue.oldest_kept = position;
                 dialogue.run(&mut writer, "VACUUM FULL")?;
+                // The collection after the last commit can have taken a position that only the vacuum publishes. The vacuum then
+                // moves the watermark to that position, and takes the next one for itself.
+                dialogue.oldest_kept = position.max(dialogue.scene.database.position() - 1);
             }
             (10, _) => dialogue.run(&mut writer, "VACUUM")?,
             (23, _) => dialogue.check_ids(&mut writer)?,
