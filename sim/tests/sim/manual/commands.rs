@@ -12,6 +12,7 @@
 //! the planted bug that does the same.
 
 use std::io::{BufRead, BufReader};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -232,7 +233,8 @@ fn the_tutorial_finds_its_bug() {
             Step::Restore { file } => assert_eq!(edited.take(), Some(file), "the tutorial restores another file"),
             Step::Sim(call) => {
                 let mut command = Command::new(&sim);
-                command.current_dir(&directory).env_remove("PLANT");
+                // The simulator takes the hint for a replay from its own path, and the reader builds it with `--release`.
+                command.arg0("target/release/sim").current_dir(&directory).env_remove("PLANT");
                 if edited.is_some() {
                     command.env("PLANT", TUTORIAL_BUG);
                     runs_with_bug += 1;
