@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Shows without the supervisor why ZooKeeper does not start after a crash. strace kills the real server, or shows that a file was
-# never synced. The script then takes from that file what a power loss may take.
+# never synced. The script then imitates a power loss: it empties that file, or overwrites its header with zeros.
 #
 #   zookeeper.sh empty-log | zero-header | first-snapshot | no-fault
 #

@@ -233,7 +233,7 @@ fn the_tutorial_finds_its_bug() {
             Step::Restore { file } => assert_eq!(edited.take(), Some(file), "the tutorial restores another file"),
             Step::Sim(call) => {
                 let mut command = Command::new(&sim);
-                // The simulator takes the hint for a replay from its own path, and the reader builds it with `--release`.
+                // The tutorial quotes `cargo run --release`, which the simulator prints only from a folder `release`.
                 command.arg0("target/release/sim").current_dir(&directory).env_remove("PLANT");
                 if edited.is_some() {
                     command.env("PLANT", TUTORIAL_BUG);
