@@ -129,7 +129,27 @@ impl Raft {
             probe!("a pre-vote was refused because the leader is heard");
         } else if !self.is_recovering() && self.is_up_to_date(last_index, last_term) {
             self.send_in(term, from, Message::PreVoteGranted);
+        } else if self.is_idle_learner() {
+            self.pre_campaign();
         }
+    }
+
+    /// Whether this node is a learner that could lead, and does not campaign yet.
+    ///
+    /// A learner campaigns only after it has refused a pre-vote, because then it may be the only node that can win. For example,
+    /// node 4 is about to join the voters 1, 2 and 3, and the leader 2 is lost for good:
+    ///
+    /// | node | its log ends with | it needs the votes of |
+    /// | --- | --- | --- |
+    /// | 1 | the oldest entry of the three | itself and 3, which refuses |
+    /// | 3 | the joint configuration, from an earlier leader | itself, 1 and 4, which refuses |
+    /// | 4 | the first entry of the lost leader | 1 and 3, which both agree |
+    ///
+    /// That is as safe as the campaign of a removed voter: the learner's own vote does not count. Once it leads, it becomes a
+    /// voter or hands over.
+    fn is_idle_learner(&self) -> bool {
+        let is_learner = self.config.plan.voters.contains(&self.id) && !self.config.has_voter(self.id);
+        is_learner && matches!(self.state, State::Follower { .. }) && !self.is_recovering() && !self.lacks_state
     }
 
     pub(super) fn step_pre_vote_granted(&mut self, from: NodeId, term: Term) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::durable_log::COMPRESSIONS;
 use crate::{
     Append, Base, Entry, Envelope, HardState, Index, Log, Members, Message, Opened, Options, Payload, Plan, Raft,
-    Recovered, Refused, Term, Timer,
+    Recovered, Refused, Role, Term, Timer,
 };
 use engine_base::disk::{Disk, File, MemDisk};
 use engine_storage::Compression;
@@ -74,6 +74,23 @@ fn a_change_waits_for_a_commit_of_the_term_and_for_the_last_change() {
     assert_eq!((node.commit_index(), node.last_index()), (2, 3));
     answers(&mut node, 3, accepted(3));
     assert!(node.are_members_final());
+}
+
+#[test]
+fn a_learner_campaigns_if_it_refuses_a_pre_vote() {
+    let members = Members { plan: Plan::of([1, 2, 3]), ..Members::new([2, 3].into()) };
+    let mut node = node(vec![Entry { index: 1, term: 2, payload: Payload::Members(Arc::new(members)) }]);
+    let pre_vote = |last_index, last_term| Message::PreVote { last_index, last_term };
+    node.expire(Timer::Election);
+    assert_eq!(answers(&mut node, 3, pre_vote(1, 2)), [Message::PreVoteGranted]);
+    assert_eq!(answers(&mut node, 3, pre_vote(5, 1)), [pre_vote(1, 2)]);
+    for (message, role) in [(Message::PreVoteGranted, Role::PreCandidate), (Message::VoteGranted, Role::Candidate)] {
+        answers(&mut node, 3, message.clone());
+        assert_eq!(node.role(), role, "its own vote does not count");
+        node.step(Envelope { from: 3, to: 1, term: 3, message }).unwrap();
+        node.persisted();
+    }
+    assert_eq!(node.role(), Role::Leader);
 }
 
 #[test]
