@@ -3,8 +3,8 @@
 //! - A gateway takes a commit only if a majority has room for it, with the leader among them. A peer that tells nothing, such as
 //!   one of an earlier release, counts as having room.
 //! - A full leader hands over, if the others can go on without it.
-//! - A follower drops the appends that would use up its reserve, unless the others need it for their majority. To Raft, these
-//!   messages are lost. The follower still answers heartbeats and votes, and catches up when it has room.
+//! - A follower drops the appends that would use up its reserve, unless the others need it for their majority, or the commits are
+//!   its own. To Raft, these messages are lost. The follower still answers heartbeats and votes, and catches up when it has room.
 //! - Meanwhile that follower is *stranded*: it cannot read the present. So it fails its clients' requests, and no longer holds the
 //!   watermark. The leader shortens its log, so that a snapshot can take the follower past data that were dropped since.
 
@@ -188,6 +188,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
         if fits {
             self.gateway.space.take(needed);
         }
+        // The gateway has set space aside for its own commits already. Without them, it could not tell their outcome.
+        let is_own = |entry: &Entry| entry.payload.command().is_some_and(|it| self.gateway.proposals.awaits(it));
+        let fits = fits || append.entries.iter().filter(is_new_command).all(is_own);
         self.gateway.space.peers.refused_at = (!fits).then_some(self.gateway.now);
         fits
     }

@@ -43,6 +43,11 @@ impl Proposals {
         self.open.values().map(|proposal| proposal.command.len()).sum()
     }
 
+    /// Whether a transaction waits for the outcome of this command.
+    pub fn awaits(&self, command: &[u8]) -> bool {
+        self.open.values().any(|proposal| *proposal.command == *command)
+    }
+
     /// For step checks: whether a command has left at this tick or later.
     pub fn was_sent_since(&self, command: &Arc<[u8]>, since: u64) -> bool {
         self.recent.iter().rev().any(|(tick, sent)| *tick >= since && sent == command)
