@@ -31,6 +31,9 @@ const FIRST_ROWS: u64 = 12;
 const ROUNDS: u64 = 16;
 /// For reserves to grow, for signals to arrive, and for a full leader to hand over.
 const MOMENT: Duration = Duration::from_millis(700);
+/// A full node must take a DELETE whose estimate is at most this, which is half of the least reserve.
+const CERTAIN_DELETION: u64 = 1 << 20;
+const DELETE_ALL: &str = "DELETE FROM filler";
 
 pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
     // The stage of a gateway that has crashed holds the watermark until the leader abandons it.
@@ -105,11 +108,10 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     let is_abandoned = world.within(60, async || !table.gateway.has_open_stage.get()).await;
     require(is_abandoned, || "on a full disk, the stage of a refused commit stays open".into())?;
     let before: Vec<u64> = small.iter().map(|machine| store_size(machine)).collect();
-    let removal = ["DROP TABLE filler", "TRUNCATE filler", "DELETE FROM filler"][world.below(3)];
-    for sql in [removal, "VACUUM FULL"] {
-        table.run(sql).await.map_err(|failure| Broken(format!("on a full disk, {sql} has got {failure}")))?;
-    }
-    table.rows = 0;
+    let removal = ["DROP TABLE filler", "TRUNCATE filler", DELETE_ALL][world.below(3)];
+    let estimate = |machine: &Rc<Machine>| table.rows * machine.store.get().estimate_per_row();
+    let may_need_steps = small.iter().any(|machine| estimate(machine) > CERTAIN_DELETION);
+    table.empty(removal, may_need_steps).await?;
     for (machine, before) in small.iter().zip(before) {
         let has_shrunk = world.within(10, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
         require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
@@ -179,6 +181,22 @@ impl Table<'_> {
             }
         }
         Err(Broken(format!("disks with hardly more than their reserve have taken {} rows", self.rows)))
+    }
+
+    /// With `may_need_steps`, a refusal to delete all rows at once is right if they can be deleted one by one.
+    async fn empty(&mut self, removal: &str, may_need_steps: bool) -> Result<(), Broken> {
+        let broken = |sql: &str, failure: Failure| Broken(format!("on a full disk, {sql} has got {failure}"));
+        match self.run(removal).await {
+            Err(failure) if may_need_steps && removal == DELETE_ALL && is_refusal(&failure) => {
+                for row in 0..self.rows {
+                    let sql = format!("{DELETE_ALL} WHERE k = {row}");
+                    self.run(&sql).await.map_err(|failure| broken(&sql, failure))?;
+                }
+            }
+            answer => answer.map_err(|failure| broken(removal, failure))?,
+        }
+        self.rows = 0;
+        self.run("VACUUM FULL").await.map_err(|failure| broken("VACUUM FULL", failure))
     }
 
     async fn wait_for_other_leader(&self, full: &[Rc<Machine>]) -> Result<(), Broken> {

@@ -107,6 +107,16 @@ impl Store {
         Ok(())
     }
 
+    /// The space that a commit is estimated to take for each row, by the table in `docs/database/storage.md`.
+    pub(super) fn estimate_per_row(self) -> u64 {
+        let pages = match self.kind {
+            Kind::BTree => 6,
+            Kind::BTreeWithHeap => 18,
+            Kind::Lsm | Kind::BitCask => 0,
+        };
+        pages * self.page_size() as u64
+    }
+
     pub(super) fn page_size(self) -> usize {
         self.page_size.unwrap_or(4 << 10) as usize
     }
