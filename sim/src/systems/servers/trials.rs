@@ -360,7 +360,11 @@ async fn backup(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     let mut writer = Connection::open(world, &world.any_member()).await?;
     // Enough for several parts. The first and the last row always have the same count.
     writer.query("CREATE TABLE wide (k int PRIMARY KEY, n int, v text)").await?;
-    writer.query("INSERT INTO wide SELECT k, 1, repeat('x', 4000) FROM generate_series(1, 80) k").await?;
+    // With the smallest parts, pool and checkpoints, one commit of all rows outlasts the patience of the client.
+    for first in [1, 21, 41, 61] {
+        let keys = format!("generate_series({first}, {first} + 19)");
+        writer.query(&format!("INSERT INTO wide SELECT k, 1, repeat('x', 4000) FROM {keys} k")).await?;
+    }
     let is_taken = Cell::new(false);
     let write = async {
         while !is_taken.get() {
