@@ -30,6 +30,8 @@ pub enum Fault {
     /// The operation fails. A sync has no effect then; any other operation may have taken effect. Later operations
     /// work.
     Error,
+    /// Like `Error`, but a sync marks the unwritten pages clean, as Linux does.
+    ErrorThatDropsPages,
     /// The power fails. Nothing works until a restart.
     PowerLoss,
 }
@@ -269,7 +271,7 @@ impl FaultyDisk {
                     // then loses any subset of what is not synced.
                     act(state).map_err(error)?;
                 }
-                if fault == Fault::Error {
+                if fault != Fault::PowerLoss {
                     return Err(error(ErrorKind::Io));
                 }
                 state.powerless = true;
@@ -476,7 +478,9 @@ impl File for FaultyFile {
         });
         let state = &mut *self.disk.0.borrow_mut();
         // The pages are clean now, and will never be written.
-        if synced.is_err() && matches!(state.failing, Some(("sync", _))) {
+        let drops =
+            matches!(state.failing, Some(("sync", _))) || matches!(state.fault, Some((_, Fault::ErrorThatDropsPages)));
+        if synced.is_err() && drops {
             state.files[self.file].pieces.clear();
         }
         synced

@@ -80,8 +80,6 @@ pub struct BitCask<D: Disk> {
     /// The generation that [`Storage::shrink_step`] replaces.
     shrinks: Option<u64>,
     record: RecordBuffer,
-    /// The header of the data file when the store was last opened or closed.
-    vouched: FileHeader,
     /// `None` unless step checks are on.
     pub(crate) model: Option<Model>,
     /// The last field, so that the store stays locked until it has closed its file. A reader may keep that longer.
@@ -165,7 +163,7 @@ impl<D: Disk> BitCask<D> {
             compaction::create(&disk, &paths)?;
         }
         let file = disk.open(&paths.data)?;
-        let Recovered { keydir, generation, base, end, len } = recovery::recover(&file, &paths.data)?;
+        let Recovered { keydir, generation, end, len } = recovery::recover(&file, &paths.data)?;
         if end < len {
             probe!("torn record at the tail of the store");
             tracing::info!(target: "engine::storage::bitcask", path = paths.data, end, cut = len - end, "cut the torn tail");
@@ -177,21 +175,8 @@ impl<D: Disk> BitCask<D> {
         let model = Model::if_checking(keydir.len());
         let current = Generation { number: generation, data, keydir, end };
         let (compaction, put_off, record) = (None, false, RecordBuffer::new());
-        let vouched = FileHeader { generation, base };
-        let mut store = Self {
-            disk,
-            paths,
-            options,
-            current,
-            compaction,
-            put_off,
-            shrinks: None,
-            record,
-            vouched,
-
-            model,
-            _lock: lock,
-        };
+        let mut store =
+            Self { disk, paths, options, current, compaction, put_off, shrinks: None, record, model, _lock: lock };
         if options.compact_on_open && store.has_garbage(0) {
             match store.compact() {
                 Err(error) if error.is_full() => {}
@@ -217,16 +202,13 @@ impl<D: Disk> BitCask<D> {
     #[doc(hidden)]
     pub fn vouch(&mut self) -> Result<(), Error> {
         self.flush()?;
+        self.check_flushed();
         let Generation { number, data, end, .. } = &self.current;
+        // Also if the file seems to have this header: after a failed sync, it can be in the page cache only.
+        // The header lies in one sector, so a crash leaves the old or the new one.
         let header = FileHeader { generation: *number, base: *end };
-        if header != self.vouched {
-            self.check_flushed();
-            // The header lies in one sector, so a crash leaves the old or the new one.
-            let written = data.file.write_at(&header.encode(), 0).and_then(|()| data.file.sync());
-            data.or_fail(written.map_err(Error::from))?;
-            self.vouched = header;
-        }
-        Ok(())
+        let written = data.file.write_at(&header.encode(), 0).and_then(|()| data.file.sync());
+        data.or_fail(written.map_err(Error::from))
     }
 
     #[doc(hidden)]

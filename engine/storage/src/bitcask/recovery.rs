@@ -33,7 +33,6 @@ fn chunk() -> u64 {
 pub(super) struct Recovered {
     pub keydir: Keydir,
     pub generation: u64,
-    pub base: u64,
     /// The end of the last good record.
     pub end: u64,
     /// The length of the file, with its torn tail.
@@ -86,7 +85,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovered, Error>
         synced += bytes.len() as u64;
     }
     tail.finish(path)?;
-    Ok(Recovered { keydir, generation, base, end: at, len })
+    Ok(Recovered { keydir, generation, end: at, len })
 }
 
 /// Applies a record to the keydir. `start` is the position of its content in the file.

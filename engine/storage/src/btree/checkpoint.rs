@@ -88,12 +88,10 @@ impl<D: Disk> Pages<D> {
         self.end_checkpoint()
     }
 
-    /// Makes all batches durable, and notes in the data file how long it and the log are.
+    /// Makes all batches durable, and notes in the data file how long it and the log are. It does so even if the file seems to
+    /// have that note: after a failed sync, the note can be in the page cache only.
     pub fn note_closed(&mut self) -> Result<(), Error> {
         let closed = Closed { log_end: self.log.end(), pages: self.page_counts()?.0 };
-        if closed == self.file.closed() {
-            return Ok(());
-        }
         self.log.release()?;
         // The failed sync of an earlier process may have dropped the zeros by which the file grew.
         self.write(closed.pages - 1)?;

@@ -132,6 +132,32 @@ fn a_closed_store_with_a_shortened_file_is_refused_even_without_its_marker() {
     }
 }
 
+/// A failed sync can leave the note of a close in the page cache only, where the next process finds it.
+#[test]
+fn a_close_after_one_that_has_failed_protects_the_last_flush() {
+    let random = &mut Random(8);
+    for setup in setups() {
+        let killed = setup.killed(random);
+        for operation in 0.. {
+            let disk = killed.fork();
+            let mut store = setup.open(&disk, random).unwrap();
+            disk.fault_at(disk.operations() + operation, Fault::ErrorThatDropsPages);
+            drop(store.close());
+            drop(store);
+            if disk.hit().is_none() {
+                break;
+            }
+            disk.restart_process();
+            setup.open(&disk, random).unwrap().close().unwrap();
+            disk.crash(|| false);
+            for (path, bytes) in files(&disk).into_iter().filter(|(_, bytes)| !bytes.is_empty()) {
+                let what = format!("operation {operation} of a close has failed, and {path} lacks its last byte");
+                setup.assert_refused(&with_file(&disk, &path, &bytes[..bytes.len() - 1]), &what, random);
+            }
+        }
+    }
+}
+
 #[test]
 fn a_closed_store_with_missing_files_is_refused_until_it_is_set_aside() {
     let random = &mut Random(2);
