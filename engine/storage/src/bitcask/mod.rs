@@ -204,7 +204,7 @@ impl<D: Disk> BitCask<D> {
         self.flush()?;
         self.check_flushed();
         let Generation { number, data, end, .. } = &self.current;
-        // Also if the file seems to have this header: after a failed sync, it can be in the page cache only.
+        // Write the header even if the file seems to have it: after a failed sync, it can be in the page cache only.
         // The header lies in one sector, so a crash leaves the old or the new one.
         let header = FileHeader { generation: *number, base: *end };
         let written = data.file.write_at(&header.encode(), 0).and_then(|()| data.file.sync());
