@@ -338,9 +338,9 @@ pub enum Field {
 pub struct Fields(Option<Box<[Option<String>; Field::Constraint as usize + 1]>>);
 
 impl Error {
-    /// Whether the statement was stopped from outside. That says nothing about the text that was being bound.
+    /// Whether the statement was cancelled, or has lost its snapshot. That says nothing about the text that was being bound.
     pub(crate) fn is_interruption(&self) -> bool {
-        self.state == SqlState::QUERY_CANCELED
+        [SqlState::QUERY_CANCELED, SqlState::SNAPSHOT_TOO_OLD].contains(&self.state)
     }
 
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
