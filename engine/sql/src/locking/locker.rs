@@ -9,6 +9,7 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use super::describe;
@@ -338,7 +339,14 @@ impl Progress {
             .iter()
             .filter(|lock| has_looked && lock.mode == Mode::FOR_KEY_SHARE && space::is_data(&lock.key))
         {
-            if store.latest_version(&lock.key)? > Some(txn.snapshot()) {
+            let newer = match &lock.end {
+                // An escalated lock stands for all rows in its range.
+                Some(end) => {
+                    store.changed_since(&(Included(lock.key.to_vec()), Excluded(end.to_vec())), txn.snapshot())?
+                }
+                None => store.latest_version(&lock.key)?,
+            };
+            if newer > Some(txn.snapshot()) {
                 return Ok(true);
             }
         }

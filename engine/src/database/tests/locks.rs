@@ -117,6 +117,22 @@ fn many_locks_escalate_to_the_rows_of_their_table() {
 }
 
 #[test]
+fn an_escalated_key_share_lock_returns_the_rows_from_after_its_wait() {
+    crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
+    let (_, mut a, mut b) = counters();
+    a.execute(&format!("{BEGIN}; SELECT * FROM t WHERE k = 2 FOR UPDATE; {}", add(2))).unwrap();
+    thread::scope(|scope| {
+        let reader = scope.spawn(|| {
+            crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
+            value(&mut b, &format!("{BEGIN}; SELECT v FROM t ORDER BY k DESC FOR KEY SHARE"))
+        });
+        await_waiter(&mut a);
+        a.execute("COMMIT").unwrap();
+        assert_eq!(reader.join().unwrap(), 1.into());
+    });
+}
+
+#[test]
 fn a_query_that_runs_again_passes_each_row_on_once() {
     let (_, mut a, mut b) = counters();
     a.execute("BEGIN; SELECT * FROM t WHERE k = 1 FOR UPDATE").unwrap();
