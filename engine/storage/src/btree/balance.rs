@@ -27,7 +27,7 @@ fn least(level: u8) -> usize {
     if level == 0 { 1 } else { 2 }
 }
 
-/// The position that divides these cells in halves by size.
+/// The position that divides these cells in halves by size: the first one at which the left half is not the smaller one.
 fn middle(level: u8, cells: &[Cell<'_>]) -> usize {
     let size = |cells: &[Cell<'_>]| packed(level, cells);
     let (mut from, mut to) = (least(level), cells.len() - least(level));
@@ -103,7 +103,8 @@ impl<D: Disk> Pages<D> {
         let follows =
             node.continues(position).then_some([position + 1, here.min(cells.len() - cells.len() / SLACK), here]);
         // A cell at either end can shorten the prefix that the others share. Then it goes to another page than they.
-        let mut cuts = follows.into_iter().flatten().chain([middle, here]);
+        // The last cell of the left half can shorten the prefix of that half too, so that it fits only without this cell.
+        let mut cuts = follows.into_iter().flatten().chain([middle, here, middle - 1]);
         let cut = cuts.find(|&cut| self.can_cut(level, &cells, cut));
         let cut = cut.ok_or_else(|| self.file.corrupt(number, "a node cannot be split"))?;
         let right = self.allocate()?;

@@ -104,6 +104,26 @@ fn the_tree_stays_in_shape() {
     );
 }
 
+/// The first keys of a full leaf share nearly all their bytes, and the last two share none. So a half with only the first
+/// ones is small, and one more cell can make it larger than a page.
+#[test]
+fn a_leaf_is_split_where_its_keys_stop_sharing_a_prefix() {
+    let pair = |group: u8, last: u8, length: usize| ([vec![group; 63], vec![last]].concat(), Some(vec![1; length]));
+    for (new, length) in [0, 3, 5, 7, 9].into_iter().flat_map(|new| [0, 30, 51].map(|length| (new, length))) {
+        let (mut store, mut model) = (open(&MemDisk::new(), SMALL).unwrap(), Map::new());
+        let full_leaf =
+            [2, 4, 6, 8].map(|last| pair(b'a', last, 0)).into_iter().chain([pair(b'b', 0, 51), pair(b'c', 0, 13)]);
+        for pair in full_leaf.chain([pair(b'a', new, length)]) {
+            assert_eq!(store.survey().unwrap().levels.len(), 1, "only the last pair splits the leaf");
+            let batch = Batch { operations: vec![pair] };
+            model = after(model, &batch);
+            store.apply(batch).unwrap();
+        }
+        assert_eq!(store.survey().unwrap().levels[0].nodes, 2);
+        assert_eq!(contents(&store).unwrap(), model);
+    }
+}
+
 /// Sets this many keys in the order of `at`.
 fn fill(count: u32, at: impl Fn(u32) -> u32) -> Survey {
     let mut store = open(&MemDisk::new(), BTreeOptions { page_size: 4_096, ..BTreeOptions::default() }).unwrap();
