@@ -238,7 +238,7 @@ pub struct Shrink {
     /// The file for the small trace [default: NAME.min.json beside the trace]
     #[arg(long, short, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Start no universe after this many seconds
+    /// Try no smaller candidate after this many seconds. The result is then played with 20 other seeds, which takes further time
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     time_limit: u64,
     #[command(flatten)]
