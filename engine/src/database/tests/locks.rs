@@ -123,6 +123,7 @@ fn an_escalated_key_share_lock_returns_the_rows_from_after_its_wait() {
     a.execute(&format!("{BEGIN}; SELECT * FROM t WHERE k = 2 FOR UPDATE; {}", add(2))).unwrap();
     thread::scope(|scope| {
         let reader = scope.spawn(|| {
+            // Each thread has its own knobs.
             crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
             value(&mut b, &format!("{BEGIN}; SELECT v FROM t ORDER BY k DESC FOR KEY SHARE"))
         });
