@@ -1,4 +1,7 @@
 //! Writes rows and their index entries, and checks all constraints except foreign keys.
+//!
+//! A statement reads many rows before it writes the first, so the executor's checks for a cancellation are over by then. But
+//! writes can be slow, because they spill to the disk. So each row checks again here.
 
 use super::References;
 use super::hidden::is_to_remove;
@@ -9,6 +12,7 @@ use crate::executor;
 use crate::names::quote;
 use crate::schema::keys::{RowKey, encode_into};
 use crate::schema::{Column, Index, Row, Table, row};
+use crate::settings::allowance::check_cancelled;
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
@@ -169,6 +173,7 @@ fn new_key(table: &Table, row: &Row, txn: &mut dyn Transaction) -> RowKey {
 
 /// Inserts a row with its index entries. Fails if its primary key or a unique key exists.
 pub(crate) fn put_row(table: &Table, row: &Row, txn: &mut dyn Transaction, viewer: Viewer<'_>) -> Result<RowKey> {
+    check_cancelled(txn.cancelled())?;
     let key = new_key(table, row, txn);
     let row_key = table.row_key(&key);
     // A fresh row number cannot exist, so that case needs no read, which would also be validated at commit.
@@ -259,6 +264,7 @@ fn keeps_key(table: &Table, key: &RowKey, old: &Row, new: &Row) -> bool {
 pub(super) fn remove_old(table: &Table, changes: &[Change], txn: &mut dyn Transaction) -> Result<()> {
     for Change { key, old, new } in changes {
         let Some(old) = old else { continue };
+        check_cancelled(txn.cancelled())?;
         // A new primary key moves the row.
         let moved = match new {
             None => true,
@@ -303,6 +309,7 @@ pub(super) fn add_new(
         let stays = old.as_ref().is_some_and(|old| keeps_key(table, &key, old, &new));
         match (&old, stays) {
             (Some(old), true) => {
+                check_cancelled(txn.cancelled())?;
                 for index in &table.indexes {
                     if table.index_entry(index, old, &key) != table.index_entry(index, &new, &key) {
                         put_entry(table, index, &new, &key, txn, viewer)?;

@@ -1,5 +1,8 @@
 //! Commits that go through the log in parts.
 
+use std::cell::Cell;
+
+use super::budget::{finish, run, start};
 use super::cluster::Cluster;
 use super::panics::{Clients, statement};
 use crate::encoding::keycode::prefix_range;
@@ -87,6 +90,34 @@ fn a_gateway_that_dies_while_it_stages_leaves_nothing_behind() {
         (0..20).for_each(|_| clients.cluster.tick(1));
     }
     assert!(keys(&clients) < before + 25, "{} keys instead of about {before}", keys(&clients));
+}
+
+#[test]
+fn a_cancellation_ends_a_statement_between_the_rows_that_it_writes() {
+    let mut clients = clients();
+    clients.execute(0, "CREATE TABLE u (id INTEGER PRIMARY KEY, v INTEGER)", 2, false).unwrap();
+    let mut number = 2;
+    for sql in ["INSERT INTO {} SELECT generate_series(1, 500), 0", "UPDATE {} SET v = 1", "DELETE FROM {}"] {
+        // Returns how often the job has paused, which it does at each spill, and how it has ended.
+        let mut run_on = |table: &str, cancels_at: usize| {
+            number += 1;
+            let (request, job) = start(&mut clients, &sql.replace("{}", table), number);
+            let pauses = Cell::new(0);
+            let done = run(&mut clients, job, |clients| {
+                if pauses.replace(pauses.get() + 1) == cancels_at {
+                    clients.cluster.node_mut(1).unwrap().cancel(1);
+                }
+            });
+            (pauses.get(), finish(&mut clients, request, done).map_err(|error| error.state))
+        };
+        let (all, result) = run_on("t", usize::MAX);
+        assert!(all > 20 && result.is_ok(), "{sql}: {all} pauses, {result:?}");
+        // The last pauses come after all rows were read. The row that is under way may have a few more.
+        let (pauses, result) = run_on("u", all - 12);
+        assert!(pauses <= all - 6, "{sql}: {pauses} of {all} pauses");
+        assert_eq!(result, Err(SqlState::QUERY_CANCELED), "{sql}");
+        assert_eq!(run_on("u", usize::MAX).1, Ok(()), "{sql}");
+    }
 }
 
 #[test]
