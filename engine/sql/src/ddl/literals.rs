@@ -22,11 +22,8 @@ impl Change<'_> {
         if !text.contains('\'') {
             return Ok(());
         }
-        let literals = match self.binder(&self.catalog()).literals(text, kind, column) {
-            // The caller reports the error, with its place in the statement.
-            Err(Failure::Sql(error)) if !error.is_interruption() => return Ok(()),
-            other => other?,
-        };
+        // The caller reports an error in the text, with its place in the statement.
+        let Some(literals) = self.literals(text, kind, column)? else { return Ok(()) };
         // Old dumps write the present as `'now'::text::timestamptz`.
         let depends = |(literal, of): &&(Value, DataType)| {
             matches!(of.element(), DataType::TimestampTz | DataType::Interval | DataType::Enum(_))
@@ -39,15 +36,38 @@ impl Change<'_> {
                 continue;
             }
             let [old, new] = [literal, &value].map(|value| quote::text(&value.to_string()));
-            let uses = literals.iter().filter(|(other, _)| other == literal);
-            if old != new && (uses.clone().any(|(_, other)| other != of) || text.matches(&old).count() > uses.count()) {
-                return Err(Error::unsupported(format!("a change of {old} in {text}, where it has several types,"))
-                    .with_hint("spell each use differently")
-                    .into());
+            if old == new || !text.contains(&old) {
+                continue;
             }
-            *text = text.replace(&old, &new);
+            let ambiguous = || {
+                Error::unsupported(format!("a change of {old} in {text}, where it has several types,"))
+                    .with_hint("spell each use differently")
+            };
+            // A query also has the literals of the views that it reads. Only those are still there after the change.
+            let changed = text.replace(&old, &new);
+            let mut uses: Vec<_> = literals.iter().filter(|(other, _)| other == literal).collect();
+            for remaining in self.literals(&changed, kind, column)?.ok_or_else(ambiguous)? {
+                if let Some(at) = uses.iter().position(|other| **other == remaining) {
+                    uses.swap_remove(at);
+                }
+            }
+            if uses.iter().all(|(_, other)| other != of) {
+                continue;
+            }
+            if uses.iter().any(|(_, other)| other != of) || text.matches(&old).count() > uses.len() {
+                return Err(ambiguous().into());
+            }
+            *text = changed;
         }
         Ok(())
+    }
+
+    /// The literals of a text with their types, or `None` if the text does not bind.
+    fn literals(&self, text: &str, kind: Text<'_>, column: Option<usize>) -> Result<Option<Vec<(Value, DataType)>>> {
+        match self.binder(&self.catalog()).literals(text, kind, column) {
+            Err(Failure::Sql(error)) if !error.is_interruption() => Ok(None),
+            other => other.map(Some),
+        }
     }
 
     fn respell_defaults(&self, routine: &mut Routine, edit: Edit<'_>) -> Result<()> {

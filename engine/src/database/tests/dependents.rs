@@ -73,6 +73,28 @@ fn the_default_of_a_parameter_follows_its_label() {
 }
 
 #[test]
+fn nested_views_follow_equal_labels_of_two_enums() {
+    check(&[
+        ("CREATE TYPE mood AS ENUM ('blue'); CREATE TYPE colour AS ENUM ('blue')", None),
+        ("CREATE VIEW below AS SELECT 'blue'::colour AS c", None),
+        ("CREATE VIEW above AS SELECT c, 'blue'::mood AS m FROM below", None),
+        // A view with an outdated label could not be read.
+        ("BEGIN; ALTER TYPE mood RENAME VALUE 'blue' TO 'sad'; TABLE above; ROLLBACK", None),
+        ("BEGIN; ALTER TYPE colour RENAME VALUE 'blue' TO 'navy'; TABLE above; ROLLBACK", None),
+        ("CREATE VIEW mixed AS SELECT 'blue'::colour AS c, 'blue'::mood AS m", None),
+        ("ALTER TYPE mood RENAME VALUE 'blue' TO 'sad'", Some(SqlState::FEATURE_NOT_SUPPORTED)),
+    ]);
+}
+
+#[test]
+fn a_label_that_is_also_a_number_is_refused_as_ambiguous() {
+    check(&[
+        ("CREATE TYPE grade AS ENUM ('1'); CREATE VIEW v AS SELECT '1'::grade AS g, 2 + '1' AS n", None),
+        ("ALTER TYPE grade RENAME VALUE '1' TO 'best'", Some(SqlState::FEATURE_NOT_SUPPORTED)),
+    ]);
+}
+
+#[test]
 fn the_sequence_of_a_new_column_belongs_to_the_owner_of_the_table() {
     check(&[
         ("CREATE ROLE ann; CREATE TABLE t (a int); ALTER TABLE t OWNER TO ann", None),
