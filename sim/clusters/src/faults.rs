@@ -159,6 +159,7 @@ pub(crate) fn gives(cue: &Cue) -> String {
         Cue::Line(text) => format!("prints `{text}`"),
         Cue::UnusualLine => "prints an unusual line".into(),
         Cue::Maintenance => "begins maintenance".into(),
+        Cue::Start => "starts".into(),
         other => unreachable!("each cue of the supervisor needs words: {other:?}"),
     }
 }

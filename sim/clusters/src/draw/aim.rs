@@ -116,7 +116,7 @@ impl Draft<'_> {
     }
 
     /// All faults of the episode wait for the same cue, and keep their distances.
-    fn aim(&self, episode: Vec<Fault>, common: &Aim) -> Vec<Fault> {
+    pub(super) fn aim(&self, episode: Vec<Fault>, common: &Aim) -> Vec<Fault> {
         let Some(first) = episode.first() else { return episode };
         let (at, node) = (first.at, self.most_affected(&first.kind));
         let left = Duration::from_micros(self.cluster.duration_us).saturating_sub(at);
@@ -165,6 +165,6 @@ mod tests {
                 }
             }
         }
-        assert_eq!(aims.len(), 11, "{aims:?}");
+        assert_eq!(aims.len(), 12, "{aims:?}");
     }
 }

@@ -5,9 +5,10 @@
 //! The first fifth of a run has no fault, so that there is something to lose.
 //!
 //! Under so many faults, a cluster rarely gets through a change of its leader. So some seeds *chase* the leader with one kind of
-//! fault, and have no other brief ones.
+//! fault, and have no other brief ones. Likewise, some seeds only play the [`comeback`] of a node that has fallen far behind.
 
 mod aim;
+mod comeback;
 mod partition;
 
 use std::collections::BTreeSet;
@@ -34,9 +35,10 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
     let kinds: BTreeSet<Kind> = cluster.faults.iter().copied().filter(is_on).collect();
     let kinds = if kinds.is_empty() { &cluster.faults } else { &kinds };
     let mut chase = draft("chase");
-    let chasing_kind = chase.chasing_kind();
-    let mut faults = chasing_kind.map_or_else(Vec::new, |kind| chase.chase(kind));
-    for kind in kinds.iter().filter(|kind| chasing_kind.is_none() || kind.lasts()) {
+    let theme = chase.chasing_kind().map(|kind| chase.chase(kind)).or_else(|| draft("comeback").perhaps_comeback());
+    let has_theme = theme.is_some();
+    let mut faults = theme.unwrap_or_default();
+    for kind in kinds.iter().filter(|kind| !has_theme || kind.lasts()) {
         faults.extend(draft(kind.name()).faults(*kind));
     }
     faults.sort_by_key(|fault| fault.at);
@@ -81,6 +83,9 @@ fn with_choices(cluster: &Arc<Cluster>, seed: u64, level: IsolationLevel) -> Arc
 
 /// Makes a kill or a power loss from its node, the call for which it waits, and how many of those it lets pass.
 type Crash = fn(usize, Option<DiskCall>, u32) -> FaultKind;
+
+const KILL: Crash = |node, before, skip| FaultKind::Kill { node, before, skip };
+const POWER_LOSS: Crash = |node, before, skip| FaultKind::PowerLoss { node, before, skip };
 
 /// The random choices of one kind of fault.
 struct Draft<'a> {
@@ -134,10 +139,8 @@ impl<'a> Draft<'a> {
         let longest = Duration::from_millis(self.choose(&[5, 20, 80]));
         let failing = |failure, ppm| on(&one, brief, &|node| FaultKind::FailingDisk { node, failure, ppm });
         match kind {
-            Kind::Kill => self.crashes(few, brief, before, |node, before, skip| FaultKind::Kill { node, before, skip }),
-            Kind::PowerLoss => {
-                self.crashes(few, brief, before, |node, before, skip| FaultKind::PowerLoss { node, before, skip })
-            }
+            Kind::Kill => self.crashes(few, brief, before, KILL),
+            Kind::PowerLoss => self.crashes(few, brief, before, POWER_LOSS),
             Kind::Pause => self.pause(one[0], brief),
             Kind::Partition => self.partition(brief),
             Kind::SlowNetwork => {

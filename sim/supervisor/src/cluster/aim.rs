@@ -61,6 +61,8 @@ pub enum Cue {
     UnusualLine,
     /// A maintenance command starts on it.
     Maintenance,
+    /// Its server starts, after a crash or an exit.
+    Start,
 }
 
 impl FaultKind {

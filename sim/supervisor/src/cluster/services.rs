@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::hosts::{Role, tail};
 use super::phases::{Cluster, Phase};
-use super::{Ending, EventKind, Exit, Line, Readiness};
+use super::{Cue, Ending, EventKind, Exit, Line, Readiness};
 use crate::tracer::Result;
 
 /// Before a server or an action runs again. Outside of the faults, a server waits so long for each exit so far.
@@ -45,6 +45,11 @@ impl Cluster<'_> {
                 self.hosts.start(server, &own.start)?;
                 self.services[node].probe_at = self.time() + PROBE_INTERVAL;
                 self.record(EventKind::Started { node });
+                if self.phase == Phase::Faults {
+                    self.give_cue(node, |cue| *cue == Cue::Start);
+                    // A crash must be armed before the server's first call.
+                    self.advance_faults()?;
+                }
             }
             if self.hosts.runs(server) && self.phase != Phase::Faults {
                 self.probe(node)?;
