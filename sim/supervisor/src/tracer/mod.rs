@@ -41,6 +41,7 @@ mod generated;
 mod host;
 mod housekeeping;
 mod instructions;
+mod lags;
 mod launch;
 mod lives;
 mod mappings;
@@ -76,6 +77,7 @@ use self::descriptors::DescriptorCache;
 use self::fallbacks::Fallbacks;
 use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
+use self::lags::Lags;
 pub use self::launch::Launch;
 pub use self::mirror::Mirror;
 use self::network::Network;
@@ -141,6 +143,7 @@ pub struct Tracer {
     schedule: Schedule,
     /// Whether threads also switch between their calls.
     preempts: bool,
+    lags: Option<Lags>,
     timers: Timers,
     /// The CPU time that spinning threads have used up to reach their timers.
     spin_time: Duration,
@@ -294,6 +297,7 @@ enum Topic {
     HardwareRandom,
     Preemption,
     EarlySignal,
+    Lag,
 }
 
 impl Tracer {
@@ -318,6 +322,7 @@ impl Tracer {
             notices: VecDeque::new(),
             schedule: Schedule::new(settings),
             preempts: false,
+            lags: None,
             timers: Timers::default(),
             spin_time: Duration::ZERO,
             sockets: Sockets::default(),
@@ -390,7 +395,9 @@ impl Tracer {
 
     fn turn(&mut self, tracee: Tracee) -> Result<()> {
         self.host = self.thread(tracee).host;
-        if self.starve(tracee) {
+        // A thread waits for the processor at most once for each turn.
+        let was_held = self.thread(tracee).held_until.take().is_some();
+        if !was_held && (self.starve(tracee) || self.lag(tracee)) {
             return Ok(());
         }
         let thread = self.thread(tracee);

@@ -186,11 +186,10 @@ impl Tracer {
         }
     }
 
-    /// Returns whether the thread has to wait for the processor before its turn. It does so at most once for each turn.
+    /// Returns whether the thread has to wait for the processor before its turn.
     pub(super) fn starve(&mut self, tracee: Tracee) -> bool {
-        let was_held = self.thread(tracee).held_until.take().is_some();
         let starvation = &self.hosts[self.host].conditions.starvation;
-        if was_held || starvation.is_empty() {
+        if starvation.is_empty() {
             return false;
         }
         let (key, mut dice) = (self.threads[&tracee].key, self.dice(Topic::Starve, tracee));

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{Halt, Host, Keep, Launch, Mirror, Notice, Result, Settings, Stop, Tracer};
+use super::{Halt, Host, Keep, Lags, Launch, Mirror, Notice, Result, Settings, Stop, Tracer};
 use crate::error::Error;
 use crate::film::Film;
 use crate::recording::Boot;
@@ -37,6 +37,7 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
     let mut tracer = Tracer::new(&settings, view, vec![Host::new(Ipv4Addr::LOCALHOST, Duration::ZERO, mirror)])?;
     // A search of images gains little from the steps, and `sim exec --data` must play the same runs as that search.
     tracer.preempts = run.data.is_none() && super::preemption::is_drawn(run.seed);
+    tracer.lags = Lags::of_seed(run.seed);
     let launch = Launch {
         host: 0,
         key: run.boot.number,

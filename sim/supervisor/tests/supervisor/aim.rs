@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sim_supervisor::cluster::{Aim, Cue, Ending, EventKind, Exit, FaultKind, Maintenance, Plan, Target};
+use sim_supervisor::cluster::{Aim, Cue, Ending, EventKind, Exit, Fault, FaultKind, Maintenance, Plan, Target};
 
 use crate::Place;
 use crate::cluster::{count, node, outcome, plan, play, python, run, shell, timed};
@@ -53,6 +53,15 @@ fn a_fault_follows_its_cue_to_its_target() {
 
 #[test]
 #[ignore = "needs the supervisor's rights, and Python"]
+fn a_fault_waits_for_the_next_start_of_its_node() {
+    let mut plan = plan("echo", None, pause(0, Target::Named, Cue::Start));
+    let kind = FaultKind::Kill { node: 0, before: None, skip: 0 };
+    plan.faults.push(Fault { at: Duration::from_millis(1_200), duration: Duration::from_millis(500), kind });
+    assert_eq!(hit(&plan), "0 at 1.7");
+}
+
+#[test]
+#[ignore = "needs the supervisor's rights, and Python"]
 fn congestion_holds_the_bytes_of_a_peer() {
     let outcome = play(&pair(FaultKind::Congestion { node: 0 }));
     assert_eq!(timed(&outcome, &outcome.logs[0])[1], "2 got 0123456789");
@@ -78,4 +87,13 @@ fn priorities_let_a_thread_overtake_but_starve_none() {
     let tests = "[ -e /tmp/done ] && exit 0; ".repeat(1_000);
     let script = format!(": >/tmp/done & {tests} until [ -e /tmp/done ]; do :; done; exit 9");
     Place::new().expect(1, &format!("sim exec --seeds 0..200 --max-failures 1 -- sh -c '{script}'"), "with code 9");
+}
+
+/// The child makes 200 calls, so without lags it is done long before its parent has slept for 100 ms.
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn lags_let_a_sleeping_process_overtake_a_busy_one() {
+    let tests = "[ -e /tmp/late ] && : >/tmp/seen; ".repeat(200);
+    let script = format!("({tests}) & sleep 0.1; : >/tmp/late; wait; ! [ -e /tmp/seen ]");
+    Place::new().expect(1, &format!("sim exec --seeds 0..200 --max-failures 1 -- sh -c '{script}'"), "with code 1");
 }
