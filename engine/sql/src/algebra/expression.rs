@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::budget::{BYTES_PER_PART, PARTS_OF_OPERATOR, count_copies};
-use crate::functions::Function;
+use crate::functions::{Form, Function};
 use crate::syntax::ast::{Binary, Is, Quantifier, Unary};
 use crate::types::{DataType, Value};
 
@@ -118,6 +118,39 @@ impl Expr {
             (Self::Column(column), other) if !matches!(other, Self::Column(_)) => Some((*op, *column, other)),
             (other, Self::Column(column)) if !matches!(other, Self::Column(_)) => Some((op.mirrored(), *column, other)),
             _ => None,
+        }
+    }
+
+    /// The operands of `value = ANY (array)`.
+    pub(crate) fn as_membership(&self) -> Option<(&Self, &Self)> {
+        let Self::Call(function, args) = self else { return None };
+        let [value, array] = &args[..] else { return None };
+        (function.name() == "= ANY").then_some((value, array))
+    }
+
+    /// A condition that is TRUE where this one fails, and the same elsewhere.
+    pub(crate) fn attempted(self) -> Self {
+        Self::Call(Form::Attempt.function(), vec![self])
+    }
+
+    pub(crate) fn is_attempt(&self) -> bool {
+        matches!(self, Self::Call(function, _) if function.form() == Some(Form::Attempt))
+    }
+
+    /// Whether this is an attempt that reads no column. As a filter, it can be decided before the first row is read.
+    pub(crate) fn is_gate(&self) -> bool {
+        let mut is_gate = self.is_attempt();
+        if is_gate {
+            self.for_each_column(&mut |_| is_gate = false);
+        }
+        is_gate
+    }
+
+    /// Reverses [`Expr::attempted`]. Any other expression stays.
+    pub(crate) fn without_attempt(&self) -> &Self {
+        match self {
+            Self::Call(_, args) if self.is_attempt() => &args[0],
+            other => other,
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::types::{DataType, Value};
 /// Whether evaluating the expression can fail. The binder has checked the types, so comparisons cannot.
 pub(crate) fn can_fail(expr: &Expr) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
-    if expr.as_computed().is_some() {
+    if expr.as_computed().is_some() || expr.is_attempt() {
         return false;
     }
     let here = match expr {

@@ -3,6 +3,7 @@
 use std::ops::Bound;
 
 use super::evaluate::{Env, Tuple};
+use super::hash::is_of_values;
 use crate::algebra;
 use crate::error::Failure;
 use crate::schema::keys::{self, KeyColumn};
@@ -52,9 +53,9 @@ impl<'a> Way<'a> {
                 // The optimizer derived the range from the filter. If a value fails to evaluate, only those before it limit
                 // the range. The filter then raises the error for the first row that gets that far, or never, as a full
                 // scan would.
-                Err(Failure::Sql(_)) if equal.is_empty() => return Ok(whole()),
-                Err(Failure::Sql(_)) => (Bound::Unbounded, Bound::Unbounded),
-                Err(failure) => return Err(failure),
+                Err(failure) if !is_of_values(&failure) => return Err(failure),
+                Err(_) if equal.is_empty() => return Ok(whole()),
+                Err(_) => (Bound::Unbounded, Bound::Unbounded),
             };
             let unique = self.index.is_none_or(|index| index.unique) && !range.finds_nulls();
             let mut add = |equal: &[Value]| {

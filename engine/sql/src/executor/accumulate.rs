@@ -125,6 +125,9 @@ impl States {
             (Self::Sums(sums), Value::Integer(n)) if let Some(sum) = sums[group].sum.checked_sub(*n) => {
                 sums[group] = IntegerSum { count: sums[group].count - 1, sum };
             }
+            (Self::Others(accumulators), _) if let Some((kind, word)) = value.as_word() => {
+                return accumulators[group].remove_decimal(kind, word).is_some();
+            }
             _ => return false,
         }
         true
@@ -171,6 +174,8 @@ pub(super) enum Accumulator {
     Decimals {
         sum: [u8; 16],
         scale: u16,
+        /// At least so many of the values have this scale. While one is left, it is the scale of their sum.
+        widest: u32,
     },
     /// A sum that contains a float.
     Floats {
@@ -239,13 +244,24 @@ impl Accumulator {
     /// Adds a decimal to a sum of decimals. Otherwise, or if the sum would be too large, changes nothing and returns `None`.
     #[inline]
     fn add_decimal(&mut self, kind: WordKind, word: i64) -> Option<()> {
-        let (Self::Decimals { sum, scale }, WordKind::Decimal(own)) = (self, kind) else { return None };
+        let (Self::Decimals { sum, scale, widest }, WordKind::Decimal(own)) = (self, kind) else { return None };
         let (mut before, mut added, common) = (i128::from_ne_bytes(*sum), i128::from(word), own.max(*scale));
         if own != *scale {
             before = before.checked_mul(10i128.checked_pow((common - *scale).into())?)?;
             added = added.checked_mul(10i128.checked_pow((common - own).into())?)?;
         }
-        (*sum, *scale) = (before.checked_add(added)?.to_ne_bytes(), common);
+        *sum = before.checked_add(added)?.to_ne_bytes();
+        *widest = if own > *scale { 1 } else { widest.saturating_add((own == common).into()) };
+        *scale = common;
+        Some(())
+    }
+
+    /// Reverses [`Accumulator::add_decimal`], unless the sum would get a smaller scale, or have no values.
+    fn remove_decimal(&mut self, kind: WordKind, word: i64) -> Option<()> {
+        let (Self::Decimals { sum, scale, widest }, WordKind::Decimal(own)) = (self, kind) else { return None };
+        let left = Some(*widest - u32::from(own == *scale)).filter(|left| *left > 0)?;
+        let removed = i128::from(word).checked_mul(10i128.checked_pow(scale.checked_sub(own)?.into())?)?;
+        (*sum, *widest) = (i128::from_ne_bytes(*sum).checked_sub(removed)?.to_ne_bytes(), left);
         Some(())
     }
 
@@ -269,7 +285,7 @@ impl Accumulator {
             (state @ Self::Sum { count: 0, .. }, value)
                 if let Some((WordKind::Decimal(scale), word)) = value.as_word() =>
             {
-                *state = Self::Decimals { sum: i128::from(word).to_ne_bytes(), scale };
+                *state = Self::Decimals { sum: i128::from(word).to_ne_bytes(), scale, widest: 1 };
             }
             (state @ Self::Decimals { .. }, value) => {
                 if value.as_word().and_then(|(kind, word)| state.add_decimal(kind, word)).is_none() {
@@ -349,7 +365,7 @@ impl Accumulator {
                     })?),
                 }
             }
-            Self::Decimals { sum, scale } => Numeric::new(i128::from_ne_bytes(*sum), *scale).into(),
+            Self::Decimals { sum, scale, .. } => Numeric::new(i128::from_ne_bytes(*sum), *scale).into(),
             Self::Floats { count, sum } => match function {
                 AggregateFunction::Avg => Value::float(sum / *count as f64),
                 _ => Value::float(*sum),

@@ -11,7 +11,9 @@ use std::time::Duration;
 use super::batch::Batch;
 use super::budget::Budget;
 use super::hash::AddressMap;
+use super::lists::Tested;
 use super::plain::Choices;
+use super::probe::Repeated;
 use super::store::Store;
 use super::subquery::Memos;
 use super::{Boxed, Clock, Operator, Outer, Spill};
@@ -67,8 +69,10 @@ pub struct Context<'a> {
     is_worker: bool,
     /// The results of casts of constants and parameters, by the address of the operand.
     pub(super) casts: RefCell<AddressMap<Value>>,
-    /// The sorted positions of known rows, by the address of their node.
-    pub(super) orders: RefCell<AddressMap<Rc<[usize]>>>,
+    /// The inputs of correlated subqueries, by the address of their plan.
+    pub(super) repeated: RefCell<AddressMap<Repeated>>,
+    /// The lists of IN and ANY, by their address.
+    pub(super) lists: RefCell<AddressMap<Tested>>,
     /// The operators whose rows are to be [counted](super::watch), by the address of their node.
     pub(super) watched: RefCell<AddressMap<Arc<Signature>>>,
     /// `Some` if a step check runs the plan in the [plain way](super::plain).
@@ -106,7 +110,8 @@ impl<'a> Context<'a> {
             trigger_depth: 0,
             is_worker: false,
             casts: RefCell::default(),
-            orders: RefCell::default(),
+            repeated: RefCell::default(),
+            lists: RefCell::default(),
             watched: RefCell::default(),
             plain: None,
         }

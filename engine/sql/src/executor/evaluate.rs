@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use hashbrown::hash_map::Entry;
 
 use super::like::like_values;
+use super::lists::List;
 use super::{Context, Outer};
 use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
@@ -113,6 +114,11 @@ impl<'e> Env<'e> {
             }
             Expr::Call(Function::Routine(called), args) => self.routine(called, args, row)?,
             Expr::Call(function, args) if let Some(form) = function.form() => self.form(form, args, row)?,
+            _ if let Some((value, array)) = expr.as_membership()
+                && let Some(set) = self.hashed(List::Array(array))? =>
+            {
+                set.contains(&*self.value(value, row)?).into()
+            }
             Expr::Call(function, args) => {
                 let call = |args: &[&Value]| self.ctx.metered(args, || function.call_for(self.ctx.caller(), args));
                 match args.as_slice() {
@@ -262,6 +268,9 @@ impl<'e> Env<'e> {
             },
             Expr::Binary(op, a, b) if !is_scalar(*op) => self.compare(*op, a, b, row)?,
             Expr::Is { expr, what, negated } => negate(is(*what, &*self.value(expr, row)?), *negated),
+            Expr::In { expr, list, negated } if let Some(set) = self.hashed(List::Items(list))? => {
+                negate(set.contains(&*self.value(expr, row)?), *negated)
+            }
             Expr::In { expr, list, negated } => {
                 let value = self.value(expr, row)?;
                 let mut found = Some(false);

@@ -1,6 +1,7 @@
 //! Evaluates [special forms](Form). The context holds the variables of the innermost body.
 
 use super::evaluate::{Env, Tuple};
+use super::hash::is_of_values;
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Form;
@@ -20,6 +21,10 @@ impl Env<'_> {
                 Ok(value.clone())
             }
             (Form::Tagged | Form::Shared, [value, _]) => self.evaluate(value, row),
+            (Form::Attempt, [condition]) => match self.evaluate(condition, row) {
+                Err(failure) if is_of_values(&failure) => Ok(true.into()),
+                result => result,
+            },
             _ => Err(Error::new(SqlState::INTERNAL_ERROR, format!("{form:?} does not take {args:?} here")).into()),
         }
     }

@@ -233,8 +233,16 @@ fn compute(exprs: &[&Expr], row: &[Value], computed: &mut Batch, env: Env<'_>) -
 /// Whether the error comes from the values, and not from limits, cancellation, temporary files or the store.
 pub(super) fn is_of_values(failure: &Failure) -> bool {
     use SqlState as State;
-    const OTHERS: [State; 5] =
-        [State::QUERY_CANCELED, State::OUT_OF_MEMORY, State::DISK_FULL, State::IO_ERROR, State::INTERNAL_ERROR];
+    const OTHERS: [State; 8] = [
+        State::QUERY_CANCELED,
+        State::OUT_OF_MEMORY,
+        State::DISK_FULL,
+        State::IO_ERROR,
+        State::INTERNAL_ERROR,
+        State::SERIALIZATION_FAILURE,
+        State::DEADLOCK_DETECTED,
+        State::LOCK_NOT_AVAILABLE,
+    ];
     matches!(failure, Failure::Sql(error) if !OTHERS.contains(&error.state))
 }
 

@@ -40,6 +40,7 @@ mod join;
 mod key_table;
 mod leftovers;
 mod like;
+mod lists;
 mod lock;
 mod lookup_join;
 mod merge_join;
@@ -88,7 +89,7 @@ pub(crate) use point::is_point;
 pub(crate) use screen::has_screen_only;
 pub use spill::DiskSpill;
 pub(crate) use spool::Spool;
-pub(crate) use subquery::Memos;
+pub(crate) use subquery::{MAX_ORIGINALS, Memos, have_same_answer, may_share_runs};
 pub(crate) use window::window_filter;
 
 use evaluate::{Env, Tuple};
@@ -293,9 +294,13 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
         Node::Values { rows, width } => Box::new(row::Values::new(ctx, rows, *width)),
         Node::Rows { rows, width } => Box::new(row::Known::new(ctx, rows, *width)),
         Node::Scan(scan) if is_point(node) => Box::new(point::Point::new(ctx, scan)),
+        Node::Scan(scan) if let Some(hashed) = probe::of_scan(ctx, scan)? => hashed,
         Node::Scan(scan) => Box::new(scan::Scan::new(ctx, scan)?.read_by(consumer)),
+        Node::Filter { input, predicate } if predicate.is_gate() => {
+            Box::new(row::Gate::new(ctx, below(input)?, predicate))
+        }
         Node::Filter { input, predicate } => {
-            let input = probe::Probe::boxed(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
+            let input = probe::of_known_rows(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
             Box::new(row::Filter::new(ctx, input, predicate))
         }
         Node::Project { input, exprs }

@@ -2,6 +2,7 @@
 
 use super::batch::Batch;
 use super::evaluate::{Env, Tuple};
+use super::hash::is_of_values;
 use super::scan::Scan;
 use super::usage::ScanCounter;
 use super::{Context, Operator, Outer};
@@ -99,8 +100,11 @@ impl Operator for Point<'_> {
             return self.general.as_mut().map_or(Ok(None), |scan| scan.next(outer, want));
         }
         let (env, algebra::Scan { table, columns, filter, .. }) = (Env::new(self.ctx, outer), self.plan);
-        let Ok(can_exist) = self.encode_key(env) else {
-            return self.general.insert(Box::new(Scan::new(self.ctx, self.plan)?)).next(outer, want);
+        let can_exist = match self.encode_key(env) {
+            Err(failure) if is_of_values(&failure) => {
+                return self.general.insert(Box::new(Scan::new(self.ctx, self.plan)?)).next(outer, want);
+            }
+            can_exist => can_exist?,
         };
         self.counter.scans += 1;
         self.ctx.step(1)?;

@@ -122,6 +122,29 @@ impl Operator for Filter<'_> {
     }
 }
 
+/// A filter that passes all rows or none. If it passes none, its input never runs.
+pub(super) struct Gate<'a> {
+    ctx: &'a Context<'a>,
+    input: Boxed<'a>,
+    condition: &'a Expr,
+    is_open: Option<bool>,
+}
+
+impl<'a> Gate<'a> {
+    pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, condition: &'a Expr) -> Self {
+        Self { ctx, input, condition, is_open: None }
+    }
+}
+
+impl Operator for Gate<'_> {
+    fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
+        let decide = || Env::new(self.ctx, outer).holds(Some(self.condition), Tuple::of(&[]));
+        let is_open = self.is_open.map_or_else(decide, Ok)?;
+        self.is_open = Some(is_open);
+        if is_open { self.input.next(outer, want) } else { Ok(None) }
+    }
+}
+
 knob! {
     /// Bytes of text after which a projection ends its batch early. Without it, 512 rows of long texts could exceed memory.
     pub(super) BATCH_TEXTS = "executor.batch_texts", MAX_TEXTS, at least 0

@@ -14,7 +14,7 @@ use super::hash_join::Table;
 use super::screen::Screen;
 use super::sieve::{ColumnSieve, Sieve, may_precede};
 use super::usage::ScanCounter;
-use super::{Context, Operator, Outer};
+use super::{Context, Operator, Outer, probe};
 use crate::algebra;
 use crate::error::{Error, Failure, SqlState};
 use crate::schema::Index;
@@ -329,6 +329,10 @@ impl Source {
 
 impl Operator for Scan<'_> {
     fn restart(&mut self) -> bool {
+        // The next run may get a hash table.
+        if probe::keys_of_scan(self.plan).is_some() {
+            return false;
+        }
         (self.places, self.cursor, self.size) = (None, None, FIRST.get());
         if let Source::Row(stored) = &mut self.source {
             stored.narrow = None;

@@ -4,10 +4,13 @@
 //! So each result is cached under the values of those columns until such a table is computed again, and an uncorrelated
 //! subquery runs once. The cache stops growing if it is hardly ever hit.
 //!
-//! That does not hold for a volatile subquery. As in PostgreSQL, it runs again for each outer row that it reads, even if that
+//! The optimizer copies subqueries into the bounds of a scan, below a join, and into gates. Such copies share their cache.
+//!
+//! A volatile subquery has no cache. As in PostgreSQL, it runs again for each outer row that it reads, even if that
 //! row has the same values as an earlier one.
 
 use std::cell::RefCell;
+use std::mem::discriminant;
 use std::rc::Rc;
 
 use super::batch::WANTED;
@@ -24,6 +27,8 @@ use crate::types::Value;
 #[derive(Default)]
 pub(crate) struct Memos {
     all: AddressMap<Rc<RefCell<Memo>>>,
+    /// The first subqueries that may have copies, with the addresses of their caches.
+    originals: Vec<(Subquery, usize)>,
     /// Whether any has [`Reuse::WithinRun`]. Only then must the start of a run look for subqueries.
     has_runs: bool,
 }
@@ -69,6 +74,19 @@ struct Set {
     partial: KeyTable,
 }
 
+/// Each new subquery is compared with at most so many earlier ones.
+pub(crate) const MAX_ORIGINALS: usize = 32;
+
+/// Whether the copies of a subquery can share their cache.
+pub(crate) fn may_share_runs(subquery: &Subquery) -> bool {
+    subquery.outer.iter().all(|(level, _)| *level > 1) && !subquery.plan.has_effects()
+}
+
+/// The left side of an IN is no part of the answer, and its columns move with a copy.
+pub(crate) fn have_same_answer(a: &Subquery, b: &Subquery) -> bool {
+    discriminant(&a.kind) == discriminant(&b.kind) && a.plan == b.plan
+}
+
 knob! {
     /// After this many evaluations, the cache grows only while it has at most 7/8 as many entries as there were
     /// evaluations.
@@ -99,12 +117,7 @@ impl Env<'_> {
         if self.ctx.plain.is_some() && !(subquery.outer.is_empty() && subquery.plan.outer_commons().is_empty()) {
             return self.run(subquery, row);
         }
-        let address = std::ptr::from_ref(subquery).addr();
-        let memo = {
-            let mut memos = self.ctx.memos.borrow_mut();
-            let new = || Rc::new(RefCell::new(Memo::new(subquery)));
-            Rc::clone(memos.all.entry(address).or_insert_with(new))
-        };
+        let memo = self.ctx.memos.borrow_mut().of(subquery);
         let columns: Vec<usize> = (0..subquery.outer.len()).collect();
         let mut values = Vec::with_capacity(columns.len());
         // From inside the subquery, level 1 is `row` itself; the rows around it are one level closer from here.
@@ -201,6 +214,25 @@ impl Env<'_> {
 }
 
 impl Memos {
+    fn of(&mut self, subquery: &Subquery) -> Rc<RefCell<Memo>> {
+        let address = std::ptr::from_ref(subquery).addr();
+        if let Some(memo) = self.all.get(&address) {
+            return Rc::clone(memo);
+        }
+        let mut memo = Rc::new(RefCell::new(Memo::new(subquery)));
+        if may_share_runs(subquery) {
+            if let Some((_, original)) =
+                self.originals.iter().find(|(original, _)| have_same_answer(original, subquery))
+            {
+                memo = Rc::clone(&self.all[original]);
+            } else if self.originals.len() < MAX_ORIGINALS {
+                self.originals.push((subquery.clone(), address));
+            }
+        }
+        self.all.insert(address, Rc::clone(&memo));
+        memo
+    }
+
     /// Notes that a plan gets a new outer row, for which the volatile subqueries that read this row must run again.
     pub(super) fn begin_run(&mut self, plan: &Node) {
         if !self.has_runs {
@@ -223,6 +255,7 @@ impl Memos {
         let result = evaluate();
         *self = ctx.memos.take();
         self.all.retain(|_, memo| memo.borrow().keys.width() == 0 && memo.borrow().ctes.is_empty());
+        self.originals.retain(|(_, address)| self.all.contains_key(address));
         result
     }
 }

@@ -1,6 +1,6 @@
 //! Window functions over sorted input, one partition at a time. A partition must fit into memory.
 //!
-//! An aggregate keeps its state from row to row while the frame only grows. Counts and sums of integers also drop the rows that
+//! An aggregate keeps its state from row to row while the frame only grows. Counts, and sums of integers and of NUMERIC, also drop the rows that
 //! leave it. Other aggregates start again then, so they take time in proportion to the size of the frame.
 
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Special forms: calls that decide when their arguments are evaluated. Only the binder makes them, and SQL cannot name them.
+//! Special forms: calls that decide when their arguments are evaluated. SQL cannot name them.
 
 use super::{Argument, Code, Function, Output, Scalar};
 
@@ -14,6 +14,8 @@ pub(crate) enum Form {
     Tagged,
     /// `shared(value, n)` is the value. The binder computes it below an aggregate or a window, once for all its copies.
     Shared,
+    /// `attempt(condition)` is the condition, or TRUE if that fails for its values. Only the optimizer makes it.
+    Attempt,
 }
 
 const fn scalar(name: &'static str, form: Form) -> Scalar {
@@ -25,6 +27,7 @@ static ANY: Scalar = scalar("any", Form::Any);
 static VARIABLE: Scalar = scalar("variable", Form::Variable);
 static TAGGED: Scalar = scalar("tagged", Form::Tagged);
 static SHARED: Scalar = scalar("shared", Form::Shared);
+static ATTEMPT: Scalar = scalar("attempt", Form::Attempt);
 
 impl Form {
     pub fn function(self) -> Function {
@@ -34,6 +37,7 @@ impl Form {
             Self::Variable => &VARIABLE,
             Self::Tagged => &TAGGED,
             Self::Shared => &SHARED,
+            Self::Attempt => &ATTEMPT,
         })
     }
 }

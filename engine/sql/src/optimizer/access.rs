@@ -1,26 +1,17 @@
 //! Access path selection: which ranges of the primary key or of an index a scan reads.
 //!
-//! Conditions on the first columns of a key give the ranges: equalities, lists, IS NULL and IS NAN fix a column, then bounds (or bounds
-//! joined by OR) limit the next one. The cheapest path wins; without statistics that is the one that looks most
-//! selective. If an index has all columns that are read, the rows need no lookup.
+//! The conditions give [ranges](super::ranges) for each key. The cheapest path wins; without statistics that is the one that looks
+//! most selective. If an index has all columns that are read, the rows need no lookup.
 
 use std::borrow::Cow;
-use std::ops::Bound;
 
 use super::conjuncts::{all, is_known, parts};
 use super::facts::Facts;
-use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan, can_fail};
+use super::ranges::{self, Ranges, is_doubtful};
+use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
 use crate::functions::Function;
 use crate::schema::Table;
 use crate::types::{DataType, Value};
-
-knob! {
-    /// The most ranges of one scan. Lists on several columns multiply.
-    MAX_RANGES = "optimizer.ranges", 4096, at least 1
-}
-
-/// The most expressions in the prefixes of a scan's ranges.
-const MAX_SIZE: usize = 1 << 20;
 
 /// A possible access path.
 struct Way {
@@ -31,26 +22,15 @@ struct Way {
     single: bool,
 }
 
-/// A lower and an upper bound.
-type Bounds = (Bound<Expr>, Bound<Expr>);
-
-/// One branch of an OR about a column.
-#[derive(Clone)]
-enum Branch {
-    Within(Bounds),
-    Null,
-}
-
-/// What the conditions say about one column.
-#[derive(Default)]
-struct Known {
-    /// The only possible values, and the position of the condition that says so. `None` for the position if the
-    /// condition must still be checked, because its evaluation can fail.
-    values: Option<(Vec<Expr>, Option<usize>)>,
-    low: Option<Bound<Expr>>,
-    high: Option<Bound<Expr>>,
-    /// Alternative ranges, from an OR.
-    ranges: Option<Vec<Branch>>,
+impl Way {
+    /// Gives a scan this path, and the conditions that remain.
+    fn apply(self, scan: &mut Scan, conditions: Vec<Expr>) {
+        // A scan whose bound fails to evaluate reads all rows, and the policies must hold then too.
+        let is_kept = |nth: &usize| scan.table.is_guarded() || !self.implied.contains(nth);
+        let kept = conditions.into_iter().enumerate().filter(|(nth, _)| is_kept(nth));
+        scan.filter = all(kept.map(|(_, condition)| condition).collect());
+        scan.access = self.access;
+    }
 }
 
 impl Facts<'_> {
@@ -62,10 +42,9 @@ impl Facts<'_> {
         // No path reads fewer rows than the scan returns.
         let least = self.learned_rows_of_scan(scan).unwrap_or(0.0);
         let conditions = parts(scan.filter.take());
-        let mut ways = ways(scan, &conditions);
-        for way in &mut ways {
-            way.access.only &= self.planner.index_only_scan;
-        }
+        let mut ways = self.ways(scan, &conditions);
+        // These need a gate.
+        ways.retain(|way| !way.access.ranges.iter().any(is_doubtful));
         let best = match ways.iter().position(|way| way.single && self.planner.index_scan) {
             Some(single) => Some(single),
             None if ways.is_empty() => None,
@@ -83,17 +62,37 @@ impl Facts<'_> {
                 best.1
             }
         };
-        scan.access = Access::all();
-        let mut implied = Vec::new();
-        if let Some(way) = best.and_then(|best| ways.into_iter().nth(best)) {
-            (scan.access, implied) = (way.access, way.implied);
+        let whole = || Way { access: Access::all(), implied: Vec::new(), single: false };
+        best.and_then(|best| ways.into_iter().nth(best)).unwrap_or_else(whole).apply(scan, conditions);
+    }
+
+    /// A scan without an access path, with each one that its filter allows.
+    pub(super) fn paths(&self, scan: &Scan) -> Vec<Scan> {
+        let conditions = parts(scan.filter.clone());
+        let applied = |way: Way| {
+            let mut scan = scan.clone();
+            way.apply(&mut scan, conditions.clone());
+            scan
+        };
+        self.ways(scan, &conditions).into_iter().map(applied).collect()
+    }
+
+    /// The access paths that conditions allow, apart from a full scan.
+    fn ways(&self, scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
+        let mut ways = Vec::new();
+        if conditions.is_empty() {
+            return ways;
         }
-        // A scan whose bound fails to evaluate reads all rows, and the policies must hold then too.
-        if scan.table.is_guarded() {
-            implied.clear();
+        let conditions = as_comparisons(scan, conditions);
+        for (index, columns, unique) in keys(&scan.table).take_while(|_| self.budget.allows(0)) {
+            let only = self.planner.index_only_scan && index.is_some_and(|index| is_covered(scan, index));
+            for Ranges { ranges, implied } in ranges::of_key(scan, &columns, &for_key(scan, &columns, &conditions)) {
+                let single = unique
+                    && matches!(&ranges[..], [range] if range.prefix.len() == columns.len() && !range.finds_nulls());
+                ways.push(Way { access: Access { index, ranges, only }, implied, single });
+            }
         }
-        let kept = conditions.into_iter().enumerate().filter(|(nth, _)| !implied.contains(nth));
-        scan.filter = all(kept.map(|(_, condition)| condition).collect());
+        ways
     }
 
     /// The estimated number of rows or entries that a scan reads.
@@ -162,90 +161,6 @@ pub(super) fn keys(table: &Table) -> impl Iterator<Item = (Option<usize>, Vec<us
     primary.into_iter().chain(indexes)
 }
 
-/// The access paths that conditions allow, apart from a full scan.
-fn ways(scan: &Scan, conditions: &[Expr]) -> Vec<Way> {
-    let mut ways = Vec::new();
-    if conditions.is_empty() {
-        return ways;
-    }
-    let conditions = as_comparisons(scan, conditions);
-    for (index, columns, unique) in keys(&scan.table) {
-        let conditions = &*for_key(scan, &columns, &conditions);
-        let mut prefixes: Vec<Vec<Expr>> = vec![Vec::new()];
-        let mut implied = Vec::new();
-        let mut ranges: Option<Vec<Branch>> = None;
-        let mut fixed = 0;
-        for &column in &columns {
-            let mut known = known(column, scan, conditions);
-            if fixed == 0
-                && known.values.is_none()
-                && let Some(array) = array_for(column, scan, conditions)
-            {
-                // The NULL finds nothing. It makes this a list, so that nobody takes the column for constant.
-                known.values = Some((vec![array.clone(), Expr::Constant(Value::Null)], None));
-            }
-            if let Some((values, condition)) = known.values
-                && prefixes.len() * values.len().max(1) <= MAX_RANGES.get()
-                && is_small(&prefixes, &values)
-            {
-                // Behind a value that fails to evaluate, the scan reads all keys, and needs the condition in its filter.
-                implied.extend(condition.filter(|_| !prefixes.iter().flatten().any(can_fail)));
-                // Every combination of the values so far with the new ones.
-                let with = |prefix: &Vec<Expr>, value: &Expr| prefix.iter().chain([value]).cloned().collect();
-                let each = |prefix: &Vec<Expr>| values.iter().map(|value| with(prefix, value)).collect::<Vec<_>>();
-                prefixes = prefixes.iter().flat_map(each).collect();
-                fixed += 1;
-                continue;
-            }
-            ranges = match (known.low, known.high, known.ranges) {
-                (None, None, Some(ranges)) if prefixes.len() * ranges.len() <= MAX_RANGES.get() => Some(ranges),
-                (None, None, _) => None,
-                (low, high, _)
-                    if ![&low, &high].into_iter().flatten().all(|bound| is_small_bound(&prefixes, bound)) =>
-                {
-                    None
-                }
-                (low, high, _) => {
-                    Some(vec![Branch::Within((low.unwrap_or(Bound::Unbounded), high.unwrap_or(Bound::Unbounded)))])
-                }
-            };
-            break;
-        }
-        // No condition limits the key's first column.
-        if fixed == 0 && ranges.is_none() {
-            continue;
-        }
-        let ranges = ranges.unwrap_or_else(|| vec![Branch::Within((Bound::Unbounded, Bound::Unbounded))]);
-        let ranges: Vec<KeyRange> =
-            prefixes.iter().flat_map(|prefix| ranges.iter().map(move |branch| key_range(prefix, branch))).collect();
-        let single = unique && fixed == columns.len() && matches!(&ranges[..], [range] if !range.finds_nulls());
-        let only = index.is_some_and(|index| is_covered(scan, index));
-        ways.push(Way { access: Access { index, ranges, only }, implied, single });
-    }
-    ways
-}
-
-/// Whether all combinations of the prefixes with the values stay within [`MAX_SIZE`].
-fn is_small(prefixes: &[Vec<Expr>], values: &[Expr]) -> bool {
-    let of_prefixes: usize = prefixes.iter().flatten().map(Expr::size).sum();
-    let of_values: usize = values.iter().map(Expr::size).sum();
-    of_prefixes * values.len() + of_values * prefixes.len() <= MAX_SIZE
-}
-
-fn is_small_bound(prefixes: &[Vec<Expr>], bound: &Bound<Expr>) -> bool {
-    match bound {
-        Bound::Included(value) | Bound::Excluded(value) => is_small(prefixes, std::slice::from_ref(value)),
-        Bound::Unbounded => true,
-    }
-}
-
-fn key_range(prefix: &[Expr], branch: &Branch) -> KeyRange {
-    match branch.clone() {
-        Branch::Within((low, high)) => KeyRange { prefix: prefix.to_vec(), low, high },
-        Branch::Null => KeyRange { prefix: [prefix, &[KeyRange::IS_NULL]].concat(), ..KeyRange::all() },
-    }
-}
-
 /// The conditions as plain comparisons of columns, to derive ranges from. `x IS NAN` is `x = 'NaN'`. A REAL column loses
 /// its cast to FLOAT, because keys convert a FLOAT to REAL without rounding errors.
 fn as_comparisons<'c>(scan: &Scan, conditions: &'c [Expr]) -> Cow<'c, [Expr]> {
@@ -298,6 +213,7 @@ fn to_comparison(scan: &Scan, condition: &mut Expr) {
             to_comparison(scan, a);
             to_comparison(scan, b);
         }
+        _ if condition.is_attempt() => condition.for_each_operand_mut(&mut |inner| to_comparison(scan, inner)),
         Expr::Is { expr, what: Is::Nan, negated: false } => {
             if let Some(nan) = type_of(expr).and_then(|datatype| Value::from("NaN").cast(datatype).ok()) {
                 *condition = Expr::Binary(Binary::Equal, expr.clone(), Box::new(Expr::Constant(nan)));
@@ -310,167 +226,5 @@ fn to_comparison(scan: &Scan, condition: &mut Expr) {
                 *operand = (**column).clone();
             }
         }),
-    }
-}
-
-/// The array in a condition `column = ANY (array)`.
-fn array_for<'e>(column: usize, scan: &Scan, conditions: &'e [Expr]) -> Option<&'e Expr> {
-    conditions.iter().find_map(|condition| match condition {
-        Expr::Call(function, args) if function.name() == "= ANY" => match &args[..] {
-            [Expr::Column(position), array] if scan.columns[*position] == column && is_fixed(array) => Some(array),
-            _ => None,
-        },
-        _ => None,
-    })
-}
-
-/// Whether an expression has one value during a scan.
-fn is_fixed(expr: &Expr) -> bool {
-    let mut is_fixed = !expr.has_effects();
-    expr.walk(0, &mut |_, expr| is_fixed &= !matches!(expr, Expr::Column(_) | Expr::Subquery(_)));
-    is_fixed
-}
-
-/// Collects what the conditions say about a column of the table.
-fn known(column: usize, scan: &Scan, conditions: &[Expr]) -> Known {
-    let mut known = Known::default();
-    let is_column = |position: usize| scan.columns.get(position) == Some(&column);
-    let is_nullable = !scan.table.primary_key.contains(&column);
-    // Only values whose keys compare as the values do.
-    // A policy mostly compares a column with a function of the session, as in `owner = current_user`.
-    let is_key = |expr: &Expr, datatype| is_value(expr, datatype) || scan.table.is_guarded() && is_fixed(expr);
-    let fits = |expr: &Expr| scan.table.columns.get(column).is_some_and(|column| is_key(expr, column.datatype));
-    for (nth, condition) in conditions.iter().enumerate() {
-        match condition {
-            Expr::Between { expr, low, high, negated: false }
-                if matches!(**expr, Expr::Column(column) if is_column(column)) && fits(low) && fits(high) =>
-            {
-                known.low.get_or_insert(Bound::Included((**low).clone()));
-                known.high.get_or_insert(Bound::Included((**high).clone()));
-            }
-            Expr::In { expr, list, negated: false }
-                if matches!(**expr, Expr::Column(column) if is_column(column)) && list.iter().all(fits) =>
-            {
-                if known.values.is_none() {
-                    known.values = Some((list.clone(), list.iter().all(is_known).then_some(nth)));
-                }
-            }
-            // A lookup of one row by its primary key knows no NULLs.
-            Expr::Is { expr, what: Is::Null, negated: false }
-                if matches!(**expr, Expr::Column(column) if is_column(column)) && is_nullable =>
-            {
-                known.values = Some((vec![KeyRange::IS_NULL], Some(nth)));
-            }
-            Expr::Binary(Binary::Or, ..) => {
-                let mut ranges = Vec::new();
-                if known.ranges.is_none() && alternatives(condition, &is_column, &fits, &mut ranges) {
-                    known.ranges = Some(ranges);
-                }
-            }
-            condition => {
-                let Some((op, position, value)) = condition.as_comparison() else { continue };
-                if !is_column(position) || !fits(value) {
-                    continue;
-                }
-                if op == Binary::Equal {
-                    // A single value is better than a list.
-                    if known.values.as_ref().is_none_or(|(values, _)| values.len() > 1) {
-                        known.values = Some((vec![value.clone()], is_known(value).then_some(nth)));
-                    }
-                } else if let Some((low, high)) = bounds(op, value) {
-                    if low == Bound::Unbounded {
-                        known.high.get_or_insert(high);
-                    } else {
-                        known.low.get_or_insert(low);
-                    }
-                }
-            }
-        }
-    }
-    known
-}
-
-/// Appends the ranges that a condition allows for a column. Returns false if it is not about this column alone, or not
-/// in the form of ranges.
-fn alternatives(
-    condition: &Expr,
-    is_column: &dyn Fn(usize) -> bool,
-    fits: &dyn Fn(&Expr) -> bool,
-    ranges: &mut Vec<Branch>,
-) -> bool {
-    let is_of_column = |expr: &Expr| matches!(expr, Expr::Column(column) if is_column(*column));
-    let equal = |value: &Expr| Branch::Within((Bound::Included(value.clone()), Bound::Included(value.clone())));
-    match condition {
-        Expr::Binary(Binary::Or, a, b) => {
-            alternatives(a, is_column, fits, ranges) && alternatives(b, is_column, fits, ranges)
-        }
-        Expr::Binary(Binary::And, a, b) => {
-            let (mut first, mut second) = (Vec::new(), Vec::new());
-            let both = alternatives(a, is_column, fits, &mut first) && alternatives(b, is_column, fits, &mut second);
-            // Only a lower and an upper bound combine into one range.
-            match (first.as_slice(), second.as_slice()) {
-                ([Branch::Within((low, Bound::Unbounded))], [Branch::Within((Bound::Unbounded, high))])
-                | ([Branch::Within((Bound::Unbounded, high))], [Branch::Within((low, Bound::Unbounded))])
-                    if both =>
-                {
-                    ranges.push(Branch::Within((low.clone(), high.clone())));
-                    true
-                }
-                _ => false,
-            }
-        }
-        Expr::Between { expr, low, high, negated: false } if is_of_column(expr) && fits(low) && fits(high) => {
-            ranges.push(Branch::Within((Bound::Included((**low).clone()), Bound::Included((**high).clone()))));
-            true
-        }
-        Expr::Is { expr, what: Is::Null, negated: false } if is_of_column(expr) => {
-            ranges.push(Branch::Null);
-            true
-        }
-        Expr::In { expr, list, negated: false } if is_of_column(expr) && list.iter().all(fits) => {
-            ranges.extend(list.iter().map(equal));
-            true
-        }
-        condition => match condition.as_comparison() {
-            Some((Binary::Equal, column, value)) if is_column(column) && fits(value) => {
-                ranges.push(equal(value));
-                true
-            }
-            Some((op, column, value)) if is_column(column) && fits(value) => {
-                let bounds = bounds(op, value);
-                ranges.extend(bounds.clone().map(Branch::Within));
-                bounds.is_some()
-            }
-            _ => false,
-        },
-    }
-}
-
-/// The range of the values that satisfy a comparison with `value`.
-fn bounds(op: Binary, value: &Expr) -> Option<Bounds> {
-    let value = value.clone();
-    match op {
-        Binary::Less => Some((Bound::Unbounded, Bound::Excluded(value))),
-        Binary::LessOrEqual => Some((Bound::Unbounded, Bound::Included(value))),
-        Binary::Greater => Some((Bound::Excluded(value), Bound::Unbounded)),
-        Binary::GreaterOrEqual => Some((Bound::Included(value), Bound::Unbounded)),
-        _ => None,
-    }
-}
-
-/// Whether an expression can be evaluated before the scan and looked up among keys of a type. The binder has checked
-/// that the types compare. If the evaluation fails, the scan reads more rows instead.
-fn is_value(expr: &Expr, datatype: DataType) -> bool {
-    match expr {
-        Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. } => true,
-        // As in `created > now() - interval '1 day'`.
-        _ if !datatype.is_basic() => is_fixed(expr),
-        Expr::Cast(inner, to) => *to == datatype && is_value(inner, datatype),
-        Expr::Unary(_, inner) => is_value(inner, datatype),
-        Expr::Binary(Binary::Add | Binary::Subtract | Binary::Multiply, a, b) => {
-            // As in `BETWEEN $1 AND $1 + 999`.
-            [a, b].iter().all(|operand| matches!(***operand, Expr::Constant(_) | Expr::Parameter(_)))
-        }
-        _ => false,
     }
 }

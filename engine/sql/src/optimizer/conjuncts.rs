@@ -2,8 +2,9 @@
 
 use std::cmp::Ordering;
 
+use super::attempts::attempt;
 use super::fallible::can_fail;
-use crate::algebra::{Binary, Expr, Is, Node, count_visits};
+use crate::algebra::{Binary, Expr, Is, Node, PlanBudget, count_visits};
 use crate::types::Value;
 
 /// Appends the conjuncts of a condition to `parts`.
@@ -61,13 +62,21 @@ pub(super) fn filtered(input: Node, conditions: Vec<Expr>) -> Node {
 
 /// Splits conditions into those that can move below an operator, as rewritten by `below`, and those that stay. A
 /// condition that can fail never overtakes one that stays, because that one may protect it from rows on which it fails.
-pub(super) fn divide(conditions: Vec<Expr>, mut below: impl FnMut(&Expr) -> Option<Expr>) -> (Vec<Expr>, Vec<Expr>) {
+/// In place of a condition that stays, its [`attempt`] may move.
+pub(super) fn divide(
+    conditions: Vec<Expr>,
+    budget: &PlanBudget<'_>,
+    mut below: impl FnMut(&Expr) -> Option<Expr>,
+) -> (Vec<Expr>, Vec<Expr>) {
     let (mut down, mut here) = (Vec::new(), Vec::new());
     for condition in conditions {
         let blocked = !here.is_empty() && can_fail(&condition);
         match if blocked { None } else { below(&condition) } {
             Some(condition) => down.push(condition),
-            None => here.push(condition),
+            None => {
+                down.extend(attempt(&condition, budget).and_then(|attempt| below(&attempt)));
+                here.push(condition);
+            }
         }
     }
     (down, here)
@@ -76,6 +85,27 @@ pub(super) fn divide(conditions: Vec<Expr>, mut below: impl FnMut(&Expr) -> Opti
 /// Whether an expression is fixed before the query reads its first row: constant for all rows, and unable to fail.
 pub(super) fn is_known(expr: &Expr) -> bool {
     matches!(expr, Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. })
+}
+
+/// Whether an expression has one value during a scan. It may fail, and may have subqueries that do not read the scan's row.
+pub(super) fn is_fixed(expr: &Expr) -> bool {
+    if is_known(expr) {
+        return true;
+    }
+    let mut reads_row = false;
+    expr.for_each_column(&mut |_| reads_row = true);
+    !reads_row && !expr.has_effects()
+}
+
+/// Whether a copy of an expression can be evaluated for further rows without anybody noticing.
+pub(super) fn is_repeatable(expr: &Expr) -> bool {
+    let mut locks = false;
+    expr.walk(0, &mut |depth, part| {
+        if let (0, Expr::Subquery(subquery)) = (depth, part) {
+            subquery.plan.for_each_node(&mut |node| locks |= matches!(node, Node::Lock { .. }));
+        }
+    });
+    !locks && !expr.has_effects()
 }
 
 /// The columns of a condition `a = b`.

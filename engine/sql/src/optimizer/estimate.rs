@@ -10,6 +10,7 @@ use std::ops::Bound;
 use super::access::conditions_of;
 use super::conjuncts::{equal_columns, is_known, parts, split};
 use super::facts::{ColumnFacts, Facts, Sources, is_unique, origin, origin_in_pair};
+use super::ranges::collected_query;
 use super::unnest::{reads_outer, to_columns};
 use crate::algebra::{
     AggregateMethod, Binary, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SetOperator, SubqueryKind,
@@ -148,7 +149,7 @@ impl Facts<'_> {
         // Bounds on the same column are not independent: `a > 1 AND a < 5` is one range. Collect them per column.
         let mut ranges: BTreeMap<usize, (ColumnFacts, Option<f64>, Option<f64>)> = BTreeMap::new();
         for condition in conditions {
-            let condition = &*over_hidden_columns(condition);
+            let condition = &*over_hidden_columns(condition.without_attempt());
             let ends = match condition {
                 Expr::Between { expr, low, high, negated: false } => match &**expr {
                     Expr::Column(column) => Some((*column, Some(&**low), Some(&**high))),
@@ -205,7 +206,9 @@ impl Facts<'_> {
                 let (a, b) = (share(a), share(b));
                 a + b - a * b
             }
-            Expr::Unary(Unary::Not, inner) => 1.0 - share(inner),
+            Expr::Unary(Unary::Not, inner) | Expr::Is { expr: inner, what: Is::True, negated: true } => {
+                1.0 - share(inner)
+            }
             _ if !has_formula(condition)
                 && let Some(share) = self.share_in_sample(condition, origins) =>
             {
@@ -276,7 +279,7 @@ impl Facts<'_> {
             equal *= if *value == KeyRange::IS_NULL {
                 facts.nulls.max(0.5 / facts.rows)
             } else {
-                facts.equal(key(column, value).as_ref())
+                facts.equal(key(column, value).filter(|key| !matches!(key, Value::Array(_))).as_ref())
             };
         }
         // Values from another table mostly occur together, however rare each of them is.
@@ -286,6 +289,7 @@ impl Facts<'_> {
         if unique && !range.finds_nulls() && range.prefix.len() == columns.len() && !columns.is_empty() {
             equal = 1.0 / self.rows(&scan.table).max(1.0);
         }
+        equal *= self.lookups_of(scan, range);
         let Some(&next) = columns.get(range.prefix.len()) else { return (equal, 1.0) };
         let end = |bound: &Bound<Expr>, above: bool| match bound {
             Bound::Unbounded => None,
@@ -303,6 +307,21 @@ impl Facts<'_> {
         (equal, self::range(&self.column(&scan.table, next), above, below))
     }
 
+    /// How many ranges a range stands for: one, unless it begins with an array.
+    fn lookups_of(&self, scan: &Scan, range: &KeyRange) -> f64 {
+        let takes_arrays = || scan.table.columns[way(scan).0[0]].datatype.is_array();
+        match range.prefix.first() {
+            Some(Expr::Constant(Value::Array(values))) if !takes_arrays() => values.len() as f64,
+            Some(value)
+                if let Some(query) = collected_query(value)
+                    && !takes_arrays() =>
+            {
+                self.estimate(query).rows.max(1.0)
+            }
+            _ => 1.0,
+        }
+    }
+
     fn scan(&self, scan: &Scan) -> Estimate {
         let (columns, unique) = way(scan);
         let table_rows = self.rows(&scan.table);
@@ -316,6 +335,16 @@ impl Facts<'_> {
         let filtered = scan.filter.as_ref().map_or(1.0, |filter| {
             let mut conditions = Vec::new();
             split(filter.clone(), &mut conditions);
+            // An equality whose value can fail stays in the filter, although it has given the prefix.
+            if let [range] = &scan.access.ranges[..]
+                && !scan.table.is_guarded()
+            {
+                let is_in_prefix = |(op, position, value): (Binary, usize, &Expr)| {
+                    op == Binary::Equal
+                        && columns.iter().zip(&range.prefix).any(|pair| pair == (&scan.columns[position], value))
+                };
+                conditions.retain(|condition| !condition.without_attempt().as_comparison().is_some_and(is_in_prefix));
+            }
             self.share_of_all(&conditions, &|column| Some(self.column(&scan.table, scan.columns[column])))
         });
         // The filter still has the conditions that gave the bounds, but not those that gave the prefix. So the prefix
@@ -346,6 +375,14 @@ impl Facts<'_> {
                     estimate.cost += self.queries(filter, estimate.rows);
                 }
                 estimate
+            }
+            // One of two scans runs, and neither costs more than the whole table.
+            Node::Filter { input, predicate }
+                if predicate.is_gate()
+                    && let Node::Scan(scan) = &**input =>
+            {
+                let Estimate { rows, cost } = self.estimate(input);
+                Estimate { rows: rows / 2.0, cost: cost.min(self.rows(&scan.table) * weight::ROW) / 2.0 }
             }
             Node::Filter { input, predicate } => {
                 let below = self.estimate(input);
@@ -510,12 +547,17 @@ impl Facts<'_> {
         let fetch = if scan.access.index.is_some() && !scan.access.only { weight::FETCH } else { 0.0 };
         let filter = if scan.filter.is_some() { weight::EXPR } else { 0.0 };
         let everything = scan.access.ranges == [KeyRange::all()];
-        let seeks = if everything { 0.0 } else { scan.access.ranges.len() as f64 * weight::SEEK };
+        let lookups: f64 = scan.access.ranges.iter().map(|range| self.lookups_of(scan, range)).sum();
+        // The filter runs the query of an IN too.
+        let query = scan.access.ranges.first().and_then(|range| collected_query(range.prefix.first()?));
+        let second_run = query.map_or(0.0, |query| self.estimate(query).cost);
+        let seeks = if everything { 0.0 } else { lookups * weight::SEEK };
         let is_enabled =
             if everything && scan.access.index.is_none() { self.planner.full_scan } else { self.planner.index_scan };
         (seeks + looked * fetch) * slowdown(self.rows(&scan.table))
             + looked * (weight::ROW + filter)
             + penalty(is_enabled)
+            + second_run
     }
 }
 

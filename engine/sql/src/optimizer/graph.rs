@@ -87,7 +87,9 @@ impl Graph {
     /// The table column that a column comes from.
     pub fn origin(&self, column: usize) -> Option<(&Scan, usize)> {
         let relation = &self.relations[self.owners[column]];
-        origin(&relation.node, column - relation.base)
+        let column = column - relation.base;
+        // A scan may have become a union of scans.
+        origin(&relation.node, column).or_else(|| relation.raw.as_ref().map(|scan| (scan, scan.columns[column])))
     }
 
     /// The relations whose columns a condition reads.

@@ -272,7 +272,7 @@ impl Facts<'_> {
     }
 
     /// The scan with the join conditions as a part of its filter, if its access path then depends on the left row.
-    fn lookup_scan(&self, scan: &Scan, mut conditions: Vec<Expr>) -> Option<Scan> {
+    fn lookup_scan(&self, scan: &Scan, conditions: Vec<Expr>) -> Option<Scan> {
         let mut node = Node::Scan(Box::new(scan.clone()));
         // The scan moves to the right side of a lateral join, one level further in.
         node.shift_outer(1);
@@ -282,8 +282,9 @@ impl Facts<'_> {
         // Nothing may overtake a policy.
         let may_wait = |condition: &Expr| !scan.table.is_guarded() && can_fail(condition);
         let (fallible, mut filter): (Vec<Expr>, Vec<Expr>) = fallible.into_iter().partition(may_wait);
-        filter.append(&mut conditions);
-        filter.extend(fallible);
+        // A join condition that can fail must see only rows that have passed the whole filter.
+        let (last, conditions): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(can_fail);
+        filter.extend(conditions.into_iter().chain(fallible).chain(last));
         scan.filter = all(filter);
         self.choose(&mut scan);
         let mut found = false;
@@ -293,7 +294,9 @@ impl Facts<'_> {
                 std::ops::Bound::Unbounded => None,
             });
             for value in range.prefix.iter().chain(ends) {
-                value.walk(0, &mut |_, expr| found |= matches!(expr, Expr::Outer { level: 1, .. }));
+                value.walk(0, &mut |depth, expr| {
+                    found |= matches!(expr, Expr::Outer { level, .. } if *level == depth + 1)
+                });
             }
         }
         found.then_some(*scan)
@@ -362,8 +365,8 @@ impl Facts<'_> {
     pub(super) fn merged(&self, join: Join) -> Join {
         match join.method {
             JoinMethod::Hash { keys, residual } if keys.iter().all(|(a, b)| is_movable(a) && is_movable(b)) => Join {
-                left: self.sorted(join.left, ascending(keys.iter().map(|(a, _)| a)), None),
-                right: self.sorted(join.right, ascending(keys.iter().map(|(_, b)| b)), None),
+                left: self.sorted(join.left, None, ascending(keys.iter().map(|(a, _)| a)), None),
+                right: self.sorted(join.right, None, ascending(keys.iter().map(|(_, b)| b)), None),
                 method: JoinMethod::Merge { keys, residual },
                 ..join
             },
@@ -416,8 +419,16 @@ impl Facts<'_> {
 
     /// The right side for a lateral join in place of `join`, from its scan without an access path.
     pub(super) fn partners(&self, join: &Join, raw: &Scan, on: &[Expr]) -> Option<Node> {
-        // A lookup join cannot return right rows without a partner.
-        if matches!(join.kind, JoinKind::Right | JoinKind::Full) || on.iter().any(can_fail) {
+        let is_possible = match join.kind {
+            // A lookup join cannot return right rows without a partner.
+            JoinKind::Right | JoinKind::Full => false,
+            // These stop at the first partner, so in another order they would test other pairs.
+            JoinKind::Semi | JoinKind::Anti => !on.iter().any(can_fail),
+            JoinKind::Inner | JoinKind::Left => {
+                !on.iter().any(|condition| condition.has_effects() || has_query(condition))
+            }
+        };
+        if !is_possible {
             return None;
         }
         let left_width = join.left.width();
@@ -522,6 +533,12 @@ fn has_keys(on: &[Expr], left_width: usize, fallible: bool) -> bool {
     on.iter().any(|condition| keys_of(condition, left_width, fallible).is_some())
 }
 
+fn has_query(condition: &Expr) -> bool {
+    let mut found = false;
+    condition.walk(0, &mut |_, expr| found |= matches!(expr, Expr::Subquery(_)));
+    found
+}
+
 /// The left and the right expression of an equality between the sides. `fallible` is as in [`has_keys`].
 fn keys_of(condition: &Expr, left_width: usize, fallible: bool) -> Option<(Expr, Expr)> {
     let Expr::Binary(Binary::Equal, a, b) = condition else { return None };
@@ -530,9 +547,7 @@ fn keys_of(condition: &Expr, left_width: usize, fallible: bool) -> Option<(Expr,
         return None;
     }
     // A hash join evaluates its keys without the other side's row, which a subquery might read.
-    let mut has_query = false;
-    condition.walk(0, &mut |_, expr| has_query |= matches!(expr, Expr::Subquery(_)));
-    if has_query {
+    if has_query(condition) {
         return None;
     }
     let sides = |expr: &Expr| {

@@ -6,11 +6,12 @@
 //!    form, and [`factor`] moves what all branches of an OR share in front of it.
 //! 2. [`unnest`]: turns subqueries in filters into semijoins, and inlines common table expressions that are read once.
 //! 3. [`push`]: moves predicates down to the rows they are about, and turns outer joins into inner ones. An OR over
-//!    several tables gives filters for each of them ([`mod@derive`]).
+//!    several tables gives filters for each of them ([`mod@derive`]), and a comparison that can fail sends an attempt ahead
+//!    ([`attempts`]).
 //! 4. [`prune`]: removes columns that nobody reads.
-//! 5. Choices by estimated cost ([`estimate`]) from table statistics ([`facts`]): access paths ([`access`]), join order
-//!    and join methods ([`joins`]), and sort orders that exist already, top-N, and MIN and MAX from one end of an index
-//!    ([`order`]).
+//! 5. Choices by estimated cost ([`estimate`]) from table statistics ([`facts`]): access paths ([`access`], [`unions`], [`gates`]),
+//!    join order and join methods ([`joins`]), and sort orders that exist already and MIN and MAX from one end of an index
+//!    ([`order`]), and plans for the first rows only ([`limits`]).
 //!
 //! **The optimizer never makes a query fail that would succeed without it.** An expression that can fail ([`fallible`])
 //! is evaluated only for rows for which the original plan evaluates it too. (Which rows a LIMIT without ORDER BY
@@ -25,6 +26,7 @@
 
 mod access;
 pub(crate) mod advice;
+mod attempts;
 mod conjuncts;
 mod derive;
 mod edges;
@@ -33,24 +35,26 @@ mod factor;
 mod facts;
 mod fallible;
 mod fold;
+mod gates;
 mod graph;
 mod greedy;
 mod joins;
+mod limits;
 mod normal;
 mod order;
 mod pairs;
 mod prune;
 mod push;
+mod ranges;
 mod sample;
 mod semijoin;
 mod signature;
+mod unions;
 mod unnest;
 
 use std::collections::BTreeSet;
 
-use crate::algebra::{Binary, Expr, Node, SortKey, Subquery, SubqueryKind, Wait};
-use crate::functions;
-use crate::types::{DataType, Value};
+use crate::algebra::{Expr, Node, SortKey, Subquery, SubqueryKind};
 
 pub(crate) use facts::Facts;
 
@@ -137,16 +141,15 @@ impl Facts<'_> {
     fn plan(&self, node: Node) -> Node {
         match node {
             node if !self.budget.allows(0) => node,
-            Node::Scan(mut scan) => {
-                self.choose(&mut scan);
-                // Lists on several columns multiply. A plan without room for all these ranges is refused.
-                self.budget.require(scan.access.ranges.iter().map(|range| 2 + range.prefix.len()).sum());
-                Node::Scan(scan)
-            }
-            Node::Join(join) => self.join(*join),
+            Node::Scan(scan) => self.scans(&scan),
+            Node::Join(join) => self.joins(*join),
             Node::Aggregate(mut aggregate) => {
+                let ends = self.ends(&aggregate);
                 aggregate.input = self.plan(aggregate.input);
-                self.aggregated(*aggregate)
+                match ends {
+                    Some((ends, cost)) if cost <= self.estimate(&aggregate.input).cost => ends,
+                    _ => self.aggregated(*aggregate),
+                }
             }
             Node::Sort { input, keys, first: None } => self.sort(*input, keys, None),
             Node::Limit { input, offset, limit } => {
@@ -174,6 +177,8 @@ impl Facts<'_> {
     }
 
     fn sort(&self, input: Node, mut keys: Vec<SortKey>, first: Option<f64>) -> Node {
+        // The cheapest path for all rows need not be the cheapest for the first ones.
+        let unplanned = (first.is_some() && limits::can_stream(&input)).then(|| input.clone());
         let input = self.plan(input);
         // A constant key does not affect the order, nor does a column that an earlier key has.
         let mut seen = BTreeSet::new();
@@ -182,67 +187,6 @@ impl Facts<'_> {
             Expr::Column(column) => seen.insert(column),
             _ => true,
         });
-        if keys.is_empty() { input } else { self.sorted(input, keys, first) }
-    }
-
-    /// Plans the input of a LIMIT. Moves the limit down to a sort, which then keeps only the first rows.
-    fn limited(&self, input: Node, offset: Option<&Expr>, limit: Option<&Expr>) -> Node {
-        match input {
-            Node::Project { input, exprs } => {
-                Node::Project { input: Box::new(self.limited(*input, offset, limit)), exprs }
-            }
-            Node::Lock { input, keys, locks } => {
-                let mut input = self.limited(*input, offset, limit);
-                // Later rows take the place of those that are skipped.
-                if locks.iter().any(|lock| lock.wait == Wait::Skip) {
-                    sort_all(&mut input);
-                }
-                Node::Lock { input: Box::new(input), keys, locks }
-            }
-            Node::Sort { input, keys, first: None } => {
-                let first = first(offset, limit);
-                let known = match &first {
-                    Some(Expr::Constant(Value::Integer(n))) => Some((*n).max(0) as f64),
-                    // The count is a parameter; assume a typical page of results.
-                    Some(_) => Some(100.0),
-                    None => None,
-                };
-                match self.sort(*input, keys, known) {
-                    Node::Sort { input, keys, first: None } => Node::Sort { input, keys, first },
-                    other => other,
-                }
-            }
-            other => self.plan(other),
-        }
-    }
-}
-
-/// Undoes what [`Facts::limited`] has told a sort.
-fn sort_all(node: &mut Node) {
-    match node {
-        Node::Sort { first, .. } => *first = None,
-        Node::Project { input, .. } | Node::Lock { input, .. } => sort_all(input),
-        _ => {}
-    }
-}
-
-/// How many rows a sort under LIMIT and OFFSET has to keep, as an expression that cannot fail. `None` if there is no
-/// limit or no such expression.
-fn first(offset: Option<&Expr>, limit: Option<&Expr>) -> Option<Expr> {
-    let limit = limit?;
-    match (offset, limit) {
-        (None | Some(Expr::Constant(Value::Null)), limit) => (!fallible::can_fail(limit)).then(|| limit.clone()),
-        (Some(Expr::Constant(Value::Integer(offset))), Expr::Constant(Value::Integer(limit))) => {
-            Some(Expr::Constant(Value::Integer(limit.saturating_add(*offset))))
-        }
-        (Some(offset), limit) if !fallible::can_fail(offset) && !fallible::can_fail(limit) => {
-            // Cap both numbers, so that their sum cannot overflow. No input has that many rows.
-            let all = Expr::Constant(Value::Integer(1 << 61));
-            let integer = Some(DataType::Integer);
-            let least = functions::scalar("least", &[integer, integer]).ok()?.function;
-            let capped = |expr: &Expr| Box::new(Expr::Call(least.clone(), vec![expr.clone(), all.clone()]));
-            Some(Expr::Binary(Binary::Add, capped(limit), capped(offset)))
-        }
-        _ => None,
+        if keys.is_empty() { input } else { self.sorted(input, unplanned, keys, first) }
     }
 }

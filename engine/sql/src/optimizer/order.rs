@@ -6,9 +6,11 @@ use super::access::is_covered;
 use super::conjuncts::parts;
 use super::estimate::{penalty, sort_cost};
 use super::facts::Facts;
+use super::gates::plain_scan;
 use super::graph::Method;
 use crate::algebra::{
-    Access, Aggregate, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan, SortKey,
+    Access, Aggregate, AggregateCall, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan,
+    SortKey,
 };
 use crate::functions::AggregateFunction;
 use crate::types::Value;
@@ -88,7 +90,10 @@ impl Order {
 pub(super) fn order(node: &Node) -> Order {
     match node {
         Node::Scan(scan) => order_of_scan(scan),
-        Node::Filter { input, .. } | Node::Limit { input, .. } => order(input),
+        Node::Filter { input, .. }
+        | Node::Limit { input, .. }
+        | Node::Number { input, .. }
+        | Node::Window { input, .. } => order(input),
         Node::Project { input, exprs } => {
             order(input).moved(|column| exprs.iter().position(|expr| *expr == Expr::Column(column)))
         }
@@ -129,11 +134,10 @@ fn order_of_scan(scan: &Scan) -> Order {
         None => table.primary_key.iter().map(|&column| (column, false)).collect(),
         Some(index) => table.indexes[index].columns.iter().map(|by| (by.column, by.descending)).collect(),
     };
-    // Only a single range fixes its prefix to one value.
-    let fixed = match scan.access.ranges.as_slice() {
-        [range] => range.prefix.len(),
-        _ => 0,
-    };
+    // The columns in which all ranges have the same value.
+    let shared =
+        |range: &KeyRange| range.prefix.iter().zip(&scan.access.ranges[0].prefix).take_while(|(a, b)| a == b).count();
+    let fixed = scan.access.ranges.iter().map(shared).min().unwrap_or(0);
     let place = |column: usize| scan.columns.iter().position(|&wanted| wanted == column);
     let constant = by[..fixed].iter().filter_map(|&(column, _)| place(column)).collect();
     let nullable = |column: usize| table.columns[column].nullable;
@@ -166,8 +170,8 @@ fn order_of_scan(scan: &Scan) -> Order {
 
 impl Facts<'_> {
     /// Returns the plan sorted by `keys`: as it is, with another access path, or below a sort, whichever is cheapest.
-    /// `first` is the number of rows that will be read, if known.
-    pub fn sorted(&self, input: Node, keys: Vec<SortKey>, first: Option<f64>) -> Node {
+    /// `first` is the number of rows that will be read, if known. `unplanned` is the input before any path was chosen.
+    pub fn sorted(&self, input: Node, unplanned: Option<Node>, keys: Vec<SortKey>, first: Option<f64>) -> Node {
         if order(&input).is_by(&keys) {
             return input;
         }
@@ -176,15 +180,19 @@ impl Facts<'_> {
         let most = plain.cost + sort_cost(plain.rows, kept) + penalty(self.planner.sort);
         let part = if plain.rows > 0.0 { (kept / plain.rows).min(1.0) } else { 1.0 };
         // An order from an index needs only the part of the input that is read; a sort needs all of it.
-        let arranged = |method: Method| {
-            let mut other = input.clone();
+        let arranged = |(mut other, method): (Node, Method)| {
             let is_arranged = self.arrange(&mut other, &keys, method);
             (is_arranged && order(&other).is_by(&keys)).then(|| {
                 let (whole, start) = (self.estimate(&other).cost, self.cost_of_start(&other));
                 (start + (whole - start) * part, other)
             })
         };
-        let best = [Method::Lateral, Method::Merge].into_iter().filter_map(arranged).min_by(|a, b| a.0.total_cmp(&b.0));
+        let streaming = unplanned.map(|node| self.streaming(node)).unwrap_or_default();
+        let planned = [Method::Lateral, Method::Merge].into_iter().map(|method| (input.clone(), method));
+        let best = planned
+            .chain(streaming.into_iter().map(|node| (node, Method::Lateral)))
+            .filter_map(arranged)
+            .min_by(|a, b| a.0.total_cmp(&b.0));
         if let Some((_, other)) = best.filter(|(cost, _)| *cost <= most) {
             return other;
         }
@@ -196,6 +204,9 @@ impl Facts<'_> {
         match node {
             Node::Scan(_) => 0.0,
             Node::Filter { input, .. } | Node::Project { input, .. } => self.cost_of_start(input),
+            Node::Aggregate(aggregate) if aggregate.method == AggregateMethod::Sorted => {
+                self.cost_of_start(&aggregate.input)
+            }
             Node::Join(join) => {
                 let right = match join.method {
                     JoinMethod::Lateral => 0.0,
@@ -211,11 +222,20 @@ impl Facts<'_> {
     /// Tries to give the plan a certain order by changing the access path of a scan. Hash joins on the way get `method`,
     /// which keeps an order. If it returns false, the plan may be half changed and must be discarded.
     fn arrange(&self, node: &mut Node, keys: &[SortKey], method: Method) -> bool {
-        if order(node).is_by(keys) {
-            return true;
-        }
         match node {
             Node::Scan(scan) => self.arrange_scan(scan, keys),
+            _ if order(node).is_by(keys) => true,
+            _ if let Some(scan) = plain_scan(node) => {
+                *node = Node::Scan(Box::new(scan.clone()));
+                self.arrange(node, keys, method)
+            }
+            Node::Aggregate(aggregate) => self.arrange_groups(aggregate, keys, method),
+            Node::Distinct { input } => {
+                let (groups, calls) = ((0..input.width()).map(Expr::Column).collect(), Vec::new());
+                let input = std::mem::replace(&mut **input, Node::Nothing { width: 0 });
+                *node = Node::Aggregate(Box::new(Aggregate { input, groups, calls, method: AggregateMethod::Hash }));
+                self.arrange(node, keys, method)
+            }
             Node::Filter { input, .. } => self.arrange(input, keys, method),
             Node::Project { input, exprs } => {
                 let keys: Option<Vec<SortKey>> = keys.iter().map(|key| below(key, exprs)).collect();
@@ -254,41 +274,49 @@ impl Facts<'_> {
         }
     }
 
+    /// Lets the groups come one after the other, in the order of `keys`.
+    fn arrange_groups(&self, aggregate: &mut Aggregate, keys: &[SortKey], method: Method) -> bool {
+        // Another path would change the order within a group, on which these depend.
+        let keeps_order =
+            |call: &AggregateCall| matches!(call.function, AggregateFunction::Concat | AggregateFunction::Collect);
+        let of_group = |key: &SortKey| match key.expr {
+            Expr::Column(column) if column < aggregate.groups.len() => below(key, &aggregate.groups),
+            _ => None,
+        };
+        let Some(keys) = keys.iter().map(of_group).collect::<Option<Vec<_>>>() else { return false };
+        aggregate.method = AggregateMethod::Sorted;
+        !aggregate.calls.iter().any(keeps_order)
+            && self.arrange(&mut aggregate.input, &keys, method)
+            && order(&aggregate.input).groups(&aggregate.groups)
+    }
+
+    /// Reads the present path forwards or backwards. A scan of the whole table may also take any other path, and gets the cheapest.
     fn arrange_scan(&self, scan: &mut Scan, keys: &[SortKey]) -> bool {
-        // First try to read the present access path backwards.
-        let turned = Scan { reverse: !scan.reverse, ..scan.clone() };
-        if order_of_scan(&turned).is_by(keys) {
-            *scan = turned;
-            return true;
-        }
-        if scan.access != Access::all() {
-            return false;
-        }
-        let mut best: Option<(f64, Scan)> = None;
-        for index in (0..scan.table.indexes.len()).filter(|&index| scan.table.can_read(&scan.table.indexes[index])) {
-            let only = self.planner.index_only_scan && is_covered(scan, index);
-            let access = Access { index: Some(index), ranges: vec![KeyRange::all()], only };
-            for reverse in [false, true] {
-                let other = Scan { access: access.clone(), reverse, ..scan.clone() };
-                let cost = self.way_cost(&other, self.rows(&other.table));
-                if order_of_scan(&other).is_by(keys) && best.as_ref().is_none_or(|(least, _)| cost < *least) {
-                    best = Some((cost, other));
-                }
+        let mut paths = vec![scan.clone()];
+        if scan.access == Access::all() {
+            paths.extend(self.paths(scan));
+            for index in (0..scan.table.indexes.len()).filter(|&index| scan.table.can_read(&scan.table.indexes[index]))
+            {
+                let only = self.planner.index_only_scan && is_covered(scan, index);
+                let access = Access { index: Some(index), ranges: vec![KeyRange::all()], only };
+                paths.push(Scan { access, ..scan.clone() });
             }
         }
-        let Some((_, found)) = best else { return false };
-        *scan = found;
+        let in_order = |mut path: Scan| {
+            path.reverse ^= !order_of_scan(&path).is_by(keys);
+            order_of_scan(&path).is_by(keys).then(|| (self.way_cost(&path, self.looked_at(&path)), path))
+        };
+        let Some((_, best)) = paths.into_iter().filter_map(in_order).min_by(|a, b| a.0.total_cmp(&b.0)) else {
+            return false;
+        };
+        *scan = best;
         true
     }
 
-    /// Chooses the method of an aggregate: one end of an index for MIN and MAX, or sorted input where groups are
-    /// adjacent.
+    /// Chooses the method of an aggregate: sorted input where groups are adjacent, or else a hash table.
     pub fn aggregated(&self, mut aggregate: Aggregate) -> Node {
         if aggregate.groups.is_empty() {
-            return match self.ends(&aggregate) {
-                Some(node) => node,
-                None => Node::Aggregate(Box::new(aggregate)),
-            };
+            return Node::Aggregate(Box::new(aggregate));
         }
         if order(&aggregate.input).groups(&aggregate.groups) {
             aggregate.method = AggregateMethod::Sorted;
@@ -301,10 +329,10 @@ impl Facts<'_> {
         Node::Aggregate(Box::new(aggregate))
     }
 
-    /// Replaces MIN and MAX over a table by the first row of an index each. `None` if that is impossible or costs more.
-    fn ends(&self, aggregate: &Aggregate) -> Option<Node> {
+    /// MIN and MAX over an unplanned scan as the first row of an index each, and the cost of that. `None` if that is impossible.
+    pub fn ends(&self, aggregate: &Aggregate) -> Option<(Node, f64)> {
         let Node::Scan(scan) = &aggregate.input else { return None };
-        if aggregate.calls.is_empty() || aggregate.calls.len() > 4 {
+        if !aggregate.groups.is_empty() || aggregate.calls.is_empty() || aggregate.calls.len() > 4 {
             return None;
         }
         let mut joined: Option<Node> = None;
@@ -324,7 +352,7 @@ impl Facts<'_> {
                 scan.filter = super::conjuncts::all(filter.into_iter().chain([known]).collect());
             }
             let keys = [SortKey { expr: Expr::Column(*column), descending, nulls_first: descending }];
-            if !order_of_scan(&scan).is_by(&keys) && !self.arrange_scan(&mut scan, &keys) {
+            if !self.arrange_scan(&mut scan, &keys) {
                 return None;
             }
             let estimate = self.estimate(&Node::Scan(scan.clone()));
@@ -341,13 +369,12 @@ impl Facts<'_> {
                 }
             });
         }
-        let all = self.estimate(&aggregate.input).cost;
-        joined.filter(|_| cost <= all)
+        Some((joined?, cost))
     }
 }
 
 /// The sort key over projected rows as one over the projection's input, if it is a plain column there.
-fn below(key: &SortKey, exprs: &[Expr]) -> Option<SortKey> {
+pub(super) fn below(key: &SortKey, exprs: &[Expr]) -> Option<SortKey> {
     match &key.expr {
         Expr::Column(column) => match &exprs[*column] {
             expr @ Expr::Column(_) => Some(SortKey { expr: expr.clone(), ..key.clone() }),

@@ -1,18 +1,21 @@
 //! Predicate pushdown.
 //!
 //! A filter is split at its ANDs, and each conjunct moves down as far as it can: through projections, sorts, set
-//! operations and groups, and to the side of a join that it is about. Only conjuncts that cannot fail move through a
+//! operations, groups and the partitions of windows, and to the side of a join that it is about. Only conjuncts that cannot fail move through a
 //! join or overtake another one. An outer join becomes an inner one if a condition above it rejects its NULL rows
 //! (Galindo-Legaria and Rosenthal, 1997). Adjacent inner joins pool their conditions, so `a = b AND b = 5` also gives
 //! `a = 5`.
 
 use std::collections::BTreeSet;
 
-use super::conjuncts::{all, consistent, divide, equal_columns, filtered, is_known, parts, split};
+use super::attempts::attempt;
+use super::conjuncts::{all, consistent, divide, equal_columns, filtered, is_fixed, is_known, parts, split};
 use super::derive::derive;
 use super::fallible::can_fail;
+use super::limits::up_to_last_number;
 use super::normal::ordered;
 use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, PlanBudget, SetOperator, Subquery};
+use crate::functions::Function;
 
 /// The most expressions that a condition gains below a projection. `CASE WHEN a > 0 THEN a END AS a` doubles a condition on
 /// `a`, so thirty such projections would make a billion.
@@ -44,7 +47,7 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -
             Node::Scan(scan)
         }
         Node::Project { input, exprs } => {
-            let (below, above) = divide(conditions, |condition| substituted(condition, &exprs, budget));
+            let (below, above) = divide(conditions, budget, |condition| substituted(condition, &exprs, budget));
             match push(*input, below, budget) {
                 Node::Nothing { .. } => Node::Nothing { width },
                 input => filtered(Node::Project { input: Box::new(input), exprs }, above),
@@ -53,7 +56,7 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -
         Node::Aggregate(mut aggregate) => {
             // A group has one representative of values that are equal but may look different, such as 0 and -0. A
             // condition that tells these apart must see the representative, so it stays above.
-            let (below, above) = divide(conditions, |condition| {
+            let (below, above) = divide(conditions, budget, |condition| {
                 let mut of_groups = !aggregate.groups.is_empty() && !can_fail(condition) && is_of_equals(condition);
                 condition.for_each_column(&mut |column| of_groups &= column < aggregate.groups.len());
                 if of_groups { substituted(condition, &aggregate.groups, budget) } else { None }
@@ -70,13 +73,26 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -
             Node::Nothing { .. } => Node::Nothing { width },
             input => Node::Sort { input: Box::new(input), keys, first: None },
         },
+        Node::Window { input, calls } => {
+            let Expr::Call(Function::Window(window), operands) = &calls[0] else { unreachable!("it calls windows") };
+            let partition = window.operands(operands).partition;
+            let (below, above) = divide(conditions, budget, |condition| of_partitions(condition, partition));
+            filtered(Node::Window { input: Box::new(push(*input, below, budget)), calls }, above)
+        }
+        Node::Number { input, partition } => {
+            let (below, above) = divide(conditions, budget, |condition| of_partitions(condition, &partition));
+            let input = push(*input, below, budget);
+            let input = if partition.is_empty() { up_to_last_number(input, &above) } else { input };
+            filtered(Node::Number { input: Box::new(input), partition }, above)
+        }
         // Rows that the outer query rejects need no lock.
         Node::Lock { input, keys, locks } => {
-            let (below, above) = divide(conditions, |condition| (!can_fail(condition)).then(|| condition.clone()));
+            let (below, above) =
+                divide(conditions, budget, |condition| (!can_fail(condition)).then(|| condition.clone()));
             filtered(Node::Lock { input: Box::new(push(*input, below, budget)), keys, locks }, above)
         }
         Node::Distinct { input } => {
-            let (below, above) = divide(conditions, of_equals);
+            let (below, above) = divide(conditions, budget, of_equals);
             match push(*input, below, budget) {
                 Node::Nothing { .. } => Node::Nothing { width },
                 input => filtered(Node::Distinct { input: Box::new(input) }, above),
@@ -84,7 +100,7 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -
         }
         // Filtering the left side is enough for INTERSECT and EXCEPT; UNION returns rows of both.
         Node::Set { operator, all, left, right } => {
-            let (below, above) = divide(conditions, |condition| {
+            let (below, above) = divide(conditions, budget, |condition| {
                 budget.reserve(condition.size()).then(|| of_equals(condition)).flatten()
             });
             let also_right = if operator == SetOperator::Union { below.clone() } else { Vec::new() };
@@ -127,17 +143,28 @@ fn of_equals(condition: &Expr) -> Option<Expr> {
     (!can_fail(condition) && is_of_equals(condition)).then(|| condition.clone())
 }
 
+/// The condition, if it keeps or drops whole partitions.
+fn of_partitions(condition: &Expr, partition: &[Expr]) -> Option<Expr> {
+    let mut is_of_keys = true;
+    condition.for_each_column(&mut |column| is_of_keys &= partition.contains(&Expr::Column(column)));
+    is_of_keys.then(|| of_equals(condition)).flatten()
+}
+
 /// Whether a condition gives the same result for equal values. Casts, functions and arithmetic may not: 0 equals -0,
 /// but their texts differ.
 fn is_of_equals(condition: &Expr) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
-    let mut found = !matches!(
-        condition,
+    match condition {
+        Expr::Call(..) if condition.is_attempt() || condition.as_membership().is_some() => {}
         Expr::Cast(..)
-            | Expr::Call(..)
-            | Expr::Subquery(_)
-            | Expr::Binary(Add | Subtract | Multiply | Divide | Remainder | Power | Concat, ..)
-    );
+        | Expr::Call(..)
+        | Expr::Subquery(_)
+        | Expr::Binary(Add | Subtract | Multiply | Divide | Remainder | Power | Concat, ..) => {
+            return is_fixed(condition);
+        }
+        _ => {}
+    }
+    let mut found = true;
     condition.for_each_operand(&mut |operand| found = found && is_of_equals(operand));
     found
 }
@@ -260,6 +287,23 @@ fn join(mut join: Join, mut conditions: Vec<Expr>, budget: &PlanBudget<'_>) -> N
     if to_right {
         derive(&mut conditions, &join.right, left_width, budget);
     }
+    // Which sides accept conditions from ON: those whose rows never come out without a partner. Filtering them first
+    // only removes rows that would match nothing. An inner join has moved all that it can to `conditions`.
+    let (from_left, from_right) = match join.kind {
+        JoinKind::Inner | JoinKind::Semi => (true, true),
+        JoinKind::Left | JoinKind::Anti => (false, true),
+        JoinKind::Right => (true, false),
+        JoinKind::Full => (false, false),
+    };
+    for (all, (to_left, to_right)) in [(&conditions, (to_left, to_right)), (&on, (from_left, from_right))] {
+        for attempt in all.iter().filter_map(|condition| attempt(condition, budget)) {
+            match side(&attempt, left_width) {
+                Side::Left if to_left => left.push(attempt),
+                Side::Right if to_right => right.push(of_right(attempt, left_width, lateral)),
+                _ => {}
+            }
+        }
+    }
     // A condition that reads both sides and can fail may follow the join's own conditions: there it is evaluated for
     // the same pairs as above the join.
     let mut last = Vec::new();
@@ -275,15 +319,6 @@ fn join(mut join: Join, mut conditions: Vec<Expr>, budget: &PlanBudget<'_>) -> N
             _ => above.push(condition),
         }
     }
-    // Which sides accept conditions from ON: those whose rows never come out without a partner. Filtering them first
-    // only removes rows that would match nothing.
-    let (from_left, from_right) = match join.kind {
-        JoinKind::Inner => (false, false),
-        JoinKind::Left | JoinKind::Anti => (false, true),
-        JoinKind::Semi => (true, true),
-        JoinKind::Right => (true, false),
-        JoinKind::Full => (false, false),
-    };
     if from_left {
         derive(&mut on, &join.left, 0, budget);
     }

@@ -5,9 +5,9 @@ use std::ops::Bound;
 
 use crate::algebra::{
     Access, AggregateCall, BYTES_PER_PART, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Quantifier, Scan,
-    SetOperator, SortKey, SubqueryKind, Unary, count_visits,
+    SetOperator, SortKey, Subquery, SubqueryKind, Unary, count_visits,
 };
-use crate::executor::{Profile, Tally};
+use crate::executor::{MAX_ORIGINALS, Profile, Tally, have_same_answer, may_share_runs};
 use crate::functions::Function;
 use crate::optimizer::Facts;
 use crate::types::Value;
@@ -23,7 +23,7 @@ pub(crate) fn explain(
     facts: Option<&Facts<'_>>,
     profile: Option<&Profile>,
 ) -> String {
-    let mut explain = Explain { text: String::new(), facts, profile };
+    let mut explain = Explain { text: String::new(), facts, profile, originals: originals(node, profile) };
     let mut depth = 0;
     if let Some(title) = title {
         explain.line(0, &title);
@@ -38,6 +38,26 @@ struct Explain<'a> {
     text: String,
     facts: Option<&'a Facts<'a>>,
     profile: Option<&'a Profile>,
+    originals: Vec<(Subquery, usize)>,
+}
+
+/// The subqueries whose copies share one run, each with the address of the copy to show: the one that has run, or else the first.
+fn originals(plan: &Node, profile: Option<&Profile>) -> Vec<(Subquery, usize)> {
+    let mut originals: Vec<(Subquery, usize)> = Vec::new();
+    plan.walk(0, &mut |_, expr| {
+        let Expr::Subquery(subquery) = expr else { return };
+        let (address, has_room) = (std::ptr::from_ref(&**subquery).addr(), originals.len() < MAX_ORIGINALS);
+        match originals.iter_mut().find(|(original, _)| have_same_answer(original, subquery)) {
+            Some((_, shown)) if profile.is_some_and(|profile| profile.tally(&subquery.plan).starts > 0) => {
+                *shown = address
+            }
+            None if has_room && subquery.outer.is_empty() && may_share_runs(subquery) => {
+                originals.push(((**subquery).clone(), address))
+            }
+            _ => {}
+        }
+    });
+    originals
 }
 
 impl Explain<'_> {
@@ -48,6 +68,12 @@ impl Explain<'_> {
         }
         self.text.push_str(line);
         self.text.push('\n');
+    }
+
+    fn is_copy(&self, subquery: &Subquery) -> bool {
+        self.originals.iter().any(|(original, shown)| {
+            *shown != std::ptr::from_ref(subquery).addr() && have_same_answer(original, subquery)
+        })
     }
 
     fn node(&mut self, node: &Node, depth: usize) {
@@ -81,7 +107,9 @@ impl Explain<'_> {
         // Subqueries follow the inputs. Depth 0 leaves out nested ones, which appear below their own query.
         node.for_each_expr(&mut |expr| {
             expr.walk(0, &mut |level, expr| {
-                if let (0, Expr::Subquery(subquery)) = (level, expr) {
+                if let (0, Expr::Subquery(subquery)) = (level, expr)
+                    && !self.is_copy(subquery)
+                {
                     let kind = if subquery.outer.is_empty() { "Subquery" } else { "Correlated subquery" };
                     self.line(depth + 1, kind);
                     self.node(&subquery.plan, depth + 2);

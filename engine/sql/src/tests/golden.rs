@@ -2,7 +2,7 @@
 //! without the optimizer, and must return the same rows.
 //!
 //! `params VALUE...` sets the parameters of the next statement: `null`, `true`, `false`, a number, or any other word
-//! as a text.
+//! as a text. `steps N` lets the next statement fail if its optimized plan takes more steps.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -17,6 +17,7 @@ use engine_testing::golden::Script;
 struct Runner {
     database: Database,
     params: Vec<Value>,
+    steps: Option<u64>,
 }
 
 impl Script for Runner {
@@ -31,8 +32,13 @@ impl Script for Runner {
             self.params = std::iter::from_fn(|| args.next_pos()).map(param).collect();
             return Ok(String::new());
         }
-        let params = std::mem::take(&mut self.params);
-        let output = self.database.run(session, sql, &params, on());
+        if sql == "steps" {
+            self.steps = Some(args.next_pos().ok_or("it needs a number")?.parse()?);
+            return Ok(String::new());
+        }
+        let (params, mut options) = (std::mem::take(&mut self.params), on());
+        options.settings.steps = self.steps.take().unwrap_or(options.settings.steps);
+        let output = self.database.run(session, sql, &params, options);
         if let (Ok(Output::Select { rows, .. }), false) = (&output, sql.contains("LIMIT") || sql.contains("OFFSET")) {
             let naive = self.database.try_out(session, sql, &params, off());
             let Ok(Output::Select { rows: naive, .. }) = naive else { panic!("without the optimizer: {naive:?}") };
@@ -93,7 +99,7 @@ fn show(sql: &str, output: &Output) -> String {
 }
 
 golden_scripts! {
-    "testscripts", Runner { database: Database::new(), params: Vec::new() };
+    "testscripts", Runner { database: Database::new(), params: Vec::new(), steps: None };
     access_paths,
     bytecode,
     create_table,
@@ -103,12 +109,14 @@ golden_scripts! {
     foreign_keys,
     identifiers,
     insert,
+    linear_work,
     mistakes,
     nulls,
     on_conflict,
     optimizer_access,
     optimizer_failures,
     optimizer_joins,
+    optimizer_ranges,
     optimizer_rules,
     optimizer_statistics,
     parameters,

@@ -31,6 +31,8 @@ pub(super) enum Instruction<'a> {
     Is(Is),
     /// The items are scalars.
     In(&'a [Expr]),
+    /// `= ANY` of an array that is a scalar.
+    Any(&'a Function, &'a Expr),
     Between,
     Like {
         escape: Option<char>,
@@ -68,6 +70,7 @@ pub(in crate::executor) fn is_pure(expr: &Expr) -> bool {
     let mut is_pure = true;
     expr.walk(0, &mut |_, part| {
         is_pure &= match part {
+            _ if part.is_attempt() => true,
             Expr::Call(function @ (Function::Scalar(_) | Function::Coalesce), _) => {
                 !function.has_effects() && function.form().is_none()
             }
@@ -143,6 +146,8 @@ impl<'a> Program<'a> {
             return self.push(Instruction::Scalar(expr));
         }
         match expr {
+            // If the condition fails, the program gives up.
+            _ if expr.is_attempt() => self.add(expr.without_attempt()),
             Expr::Column(column) => self.push(Instruction::Load { column: *column, member: None }),
             Expr::Unary(op, operand) => self.apply(&[operand], Instruction::Unary(*op)),
             Expr::Binary(Binary::And, a, b) => self.add(a).and_then(|()| self.branch(Test::NotFalse, b)),
@@ -166,6 +171,12 @@ impl<'a> Program<'a> {
             Expr::Call(function, args) if let Some((column, key)) = member_of_column(expr) => {
                 self.push(Instruction::Load { column, member: Some(key) })?;
                 self.apply(&[&args[1]], Instruction::Call(function, 2))
+            }
+            Expr::Call(function, _)
+                if let Some((value, array)) = expr.as_membership()
+                    && is_scalar(array) =>
+            {
+                self.apply(&[value], Instruction::Any(function, array))
             }
             Expr::Call(function, args) => {
                 self.apply(&args.iter().collect::<Vec<_>>(), Instruction::Call(function, args.len()))
@@ -213,6 +224,7 @@ impl<'a> Program<'a> {
             Instruction::Binary(op) => op.symbol().into(),
             Instruction::Is(what) => format!("is {what:?}").to_lowercase(),
             Instruction::In(list) => format!("in ({})", list.iter().map(show).collect::<Vec<_>>().join(", ")),
+            Instruction::Any(_, array) => format!("in any of {}", show(array)),
             Instruction::Between => "between".into(),
             Instruction::Like { insensitive, .. } => if *insensitive { "ilike" } else { "like" }.into(),
             Instruction::Match(pattern) => format!("match {}", show(&Expr::Constant(pattern.text.into()))),

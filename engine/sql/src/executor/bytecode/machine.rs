@@ -10,6 +10,7 @@ use crate::algebra::{Binary, Expr, Is, Unary};
 use crate::error::{Error, Failure, SqlState};
 use crate::executor::evaluate::{Env, Tuple, is};
 use crate::executor::like::like_values;
+use crate::executor::lists::{List, ValueSet};
 use crate::executor::row::BATCH_TEXTS;
 use crate::functions::operators::{binary, comparison, is_comparison, unary};
 use crate::types::Value;
@@ -81,6 +82,14 @@ impl<'r, 'e> Machine<'r, 'e> {
                 Vector::Truths(self.pop().nulls(self.rows()).into_iter().map(Truth::from).collect())
             }
             Instruction::Is(what) => self.each_row(1, |args| Ok(is(what, args[0]).into()))?,
+            Instruction::In(list) if let Some(set) = self.env.hashed(List::Items(list))? => self.is_in_set(&set)?,
+            Instruction::Any(_, array) if let Some(set) = self.env.hashed(List::Array(array))? => {
+                self.is_in_set(&set)?
+            }
+            Instruction::Any(function, array) => {
+                self.stack.push(self.scalar(array)?);
+                return self.execute(&Instruction::Call(function, 2));
+            }
             Instruction::In(list) => {
                 ctx.touch(self.rows() * list.len())?;
                 self.is_in(list)?
@@ -182,6 +191,12 @@ impl<'r, 'e> Machine<'r, 'e> {
             found.iter_mut().zip(equal).for_each(|(found, equal)| *found = equal.max(*found));
         }
         Ok(Vector::Truths(found))
+    }
+
+    fn is_in_set(&mut self, set: &ValueSet) -> Result<Vector<'r>> {
+        let rows = self.rows();
+        let values = self.pop().into_plain(rows)?;
+        Ok(Vector::Truths((0..rows).map(|position| set.contains(values.plain_value(position)).into()).collect()))
     }
 
     fn matches(&mut self, pattern: &Pattern<'_>) -> Result<Vector<'r>> {

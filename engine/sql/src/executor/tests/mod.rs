@@ -2,6 +2,7 @@
 
 mod bytecode;
 mod limits;
+mod lists;
 mod model;
 mod plans;
 mod scans;

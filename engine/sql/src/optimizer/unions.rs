@@ -1,0 +1,111 @@
+//! Reads a table by several scans, each with its own access path.
+//!
+//! `a = 7 OR b = 9` fits no single index. It becomes the rows with `a = 7`, followed by those with `b = 9` for which `a = 7` is not
+//! true. No row is in both parts, so nothing has to be made distinct, and each operand is evaluated for no more rows than in the OR.
+//!
+//! A UNION ALL has no index either, but its branches may. So a join with one can become a join with each branch.
+
+use super::conjuncts::{all, connected, is_repeatable, operands, parts};
+use super::facts::Facts;
+use super::fallible::{can_fail, plan_can_fail};
+use crate::algebra::{
+    Access, Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, PARTS_OF_OPERATOR, Scan, SetOperator,
+};
+
+/// Each part repeats the operands before it, so a plan grows with the square of this number.
+const MAX_OPERANDS: usize = 8;
+
+/// A path of so few rows is not worth a search for a better one.
+const FEW_ROWS: f64 = 4.0;
+
+impl Facts<'_> {
+    /// Plans a scan: by its best access path, or by several if that is cheaper.
+    pub(super) fn scans(&self, unplanned: &Scan) -> Node {
+        let single = self.chosen(unplanned.clone());
+        if single.access.ranges.is_empty() {
+            return Node::Nothing { width: single.columns.len() };
+        }
+        if unplanned.access != Access::all() || unplanned.filter.is_none() || self.looked_at(&single) <= FEW_ROWS {
+            return Node::Scan(Box::new(single));
+        }
+        let conditions = parts(unplanned.filter.clone());
+        let union = (0..conditions.len()).find_map(|nth| self.by_operands(unplanned, &conditions, nth));
+        let is_cheaper =
+            |union: &Node| self.estimate(union).cost < self.estimate(&Node::Scan(Box::new(single.clone()))).cost;
+        union.filter(is_cheaper).unwrap_or_else(|| self.gated(unplanned, single))
+    }
+
+    /// Plans a join as it is, or for each branch of a union if that is cheaper.
+    pub(super) fn joins(&self, join: Join) -> Node {
+        let by_branches = self.by_branches(&join).map(|union| self.plan(union));
+        let whole = self.join(join);
+        by_branches.filter(|union| self.estimate(union).cost < self.estimate(&whole).cost).unwrap_or(whole)
+    }
+
+    fn by_branches(&self, join: &Join) -> Option<Node> {
+        let (is_left, other) = match join.kind {
+            JoinKind::Inner | JoinKind::Semi if branches(&join.left).is_some() => (true, &join.right),
+            JoinKind::Inner => (false, &join.left),
+            _ => return None,
+        };
+        let [first, second] = branches(if is_left { &join.left } else { &join.right })?;
+        // Only a small table gains, and it must not multiply the work of planning.
+        let is_cheap = matches!(other, Node::Scan(_) | Node::Values { .. }) && !plan_can_fail(other);
+        let mut size = PARTS_OF_OPERATOR;
+        other.walk(0, &mut |_, _| size += 1);
+        if join.method != JoinMethod::NestedLoop
+            || !is_cheap
+            || join.on.iter().any(can_fail)
+            || !self.budget.reserve(size)
+        {
+            return None;
+        }
+        let with = |branch: &Node| {
+            let (left, right) = if is_left { (branch, other) } else { (other, branch) };
+            let (left, right, on, method) = (left.clone(), right.clone(), join.on.clone(), JoinMethod::NestedLoop);
+            Node::Join(Box::new(Join { left, right, kind: join.kind, on, method }))
+        };
+        Some(concatenated(with(first), with(second)))
+    }
+
+    fn chosen(&self, mut scan: Scan) -> Scan {
+        self.choose(&mut scan);
+        // Lists on several columns multiply. A plan without room for all these ranges is refused.
+        self.budget.require(scan.access.ranges.iter().map(|range| 2 + range.prefix.len()).sum());
+        scan
+    }
+
+    /// A scan for each operand of the OR at a position. `None` if there is no OR, or an operand needs the whole table.
+    fn by_operands(&self, scan: &Scan, conditions: &[Expr], or: usize) -> Option<Node> {
+        let Expr::Binary(Binary::Or, ..) = conditions[or].without_attempt() else { return None };
+        let mut list = Vec::new();
+        operands(Binary::Or, conditions[or].without_attempt().clone(), &mut list);
+        let size = list.len() * conditions.iter().map(Expr::size).sum::<usize>();
+        if list.len() > MAX_OPERANDS || !conditions.iter().all(is_repeatable) || !self.budget.reserve(size) {
+            return None;
+        }
+        // An OR fails at its first operand that fails, unless an earlier one is true. Either way, its attempt is true.
+        if conditions[or].is_attempt() {
+            list = list.into_iter().map(Expr::attempted).collect();
+        }
+        let part = |nth: usize| {
+            let earlier = connected(Binary::Or, list[..nth].to_vec());
+            let is_new = earlier.map(|earlier| Expr::Is { expr: Box::new(earlier), what: Is::True, negated: true });
+            let mut filter = conditions.to_vec();
+            filter.splice(or..=or, is_new.into_iter().chain(parts(Some(list[nth].clone()))));
+            let unplanned = Scan { filter: all(filter), ..scan.clone() };
+            let part = self.gated(&unplanned, self.chosen(unplanned.clone()));
+            Some(part).filter(|part| !matches!(part, Node::Scan(part) if part.access == Access::all()))
+        };
+        (0..list.len()).map(part).collect::<Option<Vec<_>>>()?.into_iter().reduce(concatenated)
+    }
+}
+
+fn branches(node: &Node) -> Option<[&Node; 2]> {
+    let Node::Set { operator: SetOperator::Union, all: true, left, right } = node else { return None };
+    Some([left, right])
+}
+
+pub(super) fn concatenated(left: Node, right: Node) -> Node {
+    Node::Set { operator: SetOperator::Union, all: true, left: Box::new(left), right: Box::new(right) }
+}
