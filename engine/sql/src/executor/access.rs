@@ -5,7 +5,7 @@ use std::ops::Bound;
 use super::evaluate::{Env, Tuple};
 use super::hash::is_of_values;
 use crate::algebra;
-use crate::error::Failure;
+use crate::error::{Failure, SqlState};
 use crate::schema::keys::{self, KeyColumn};
 use crate::schema::{Index, Table};
 use crate::types::Value;
@@ -48,12 +48,12 @@ impl<'a> Way<'a> {
         let (columns, prefix) = (self.columns(), &self.table.prefix(self.index));
         for range in ranges {
             equal.clear();
-            let (low, high) = match values(range, env, &mut equal) {
+            let (low, high) = match env.ahead(|| values(range, env, &mut equal)) {
                 Ok(bounds) => bounds,
                 // The optimizer derived the range from the filter. If a value fails to evaluate, only those before it limit
                 // the range. The filter then raises the error for the first row that gets that far, or never, as a full
                 // scan would.
-                Err(failure) if !is_of_values(&failure) => return Err(failure),
+                Err(failure) if !is_of_values(&failure) && !failure.is(SqlState::OUT_OF_MEMORY) => return Err(failure),
                 Err(_) if equal.is_empty() => return Ok(whole()),
                 Err(_) => (Bound::Unbounded, Bound::Unbounded),
             };

@@ -175,7 +175,7 @@ pub(super) enum Accumulator {
         sum: [u8; 16],
         scale: u16,
         /// At least so many of the values have this scale. While one is left, it is the scale of their sum.
-        widest: u32,
+        count_of_scale: u32,
     },
     /// A sum that contains a float.
     Floats {
@@ -244,24 +244,24 @@ impl Accumulator {
     /// Adds a decimal to a sum of decimals. Otherwise, or if the sum would be too large, changes nothing and returns `None`.
     #[inline]
     fn add_decimal(&mut self, kind: WordKind, word: i64) -> Option<()> {
-        let (Self::Decimals { sum, scale, widest }, WordKind::Decimal(own)) = (self, kind) else { return None };
+        let (Self::Decimals { sum, scale, count_of_scale }, WordKind::Decimal(own)) = (self, kind) else { return None };
         let (mut before, mut added, common) = (i128::from_ne_bytes(*sum), i128::from(word), own.max(*scale));
         if own != *scale {
             before = before.checked_mul(10i128.checked_pow((common - *scale).into())?)?;
             added = added.checked_mul(10i128.checked_pow((common - own).into())?)?;
         }
         *sum = before.checked_add(added)?.to_ne_bytes();
-        *widest = if own > *scale { 1 } else { widest.saturating_add((own == common).into()) };
+        *count_of_scale = if own > *scale { 1 } else { count_of_scale.saturating_add((own == common).into()) };
         *scale = common;
         Some(())
     }
 
     /// Reverses [`Accumulator::add_decimal`], unless the sum would get a smaller scale, or have no values.
     fn remove_decimal(&mut self, kind: WordKind, word: i64) -> Option<()> {
-        let (Self::Decimals { sum, scale, widest }, WordKind::Decimal(own)) = (self, kind) else { return None };
-        let left = Some(*widest - u32::from(own == *scale)).filter(|left| *left > 0)?;
+        let (Self::Decimals { sum, scale, count_of_scale }, WordKind::Decimal(own)) = (self, kind) else { return None };
+        let left = Some(*count_of_scale - u32::from(own == *scale)).filter(|left| *left > 0)?;
         let removed = i128::from(word).checked_mul(10i128.checked_pow(scale.checked_sub(own)?.into())?)?;
-        (*sum, *widest) = (i128::from_ne_bytes(*sum).checked_sub(removed)?.to_ne_bytes(), left);
+        (*sum, *count_of_scale) = (i128::from_ne_bytes(*sum).checked_sub(removed)?.to_ne_bytes(), left);
         Some(())
     }
 
@@ -285,7 +285,7 @@ impl Accumulator {
             (state @ Self::Sum { count: 0, .. }, value)
                 if let Some((WordKind::Decimal(scale), word)) = value.as_word() =>
             {
-                *state = Self::Decimals { sum: i128::from(word).to_ne_bytes(), scale, widest: 1 };
+                *state = Self::Decimals { sum: i128::from(word).to_ne_bytes(), scale, count_of_scale: 1 };
             }
             (state @ Self::Decimals { .. }, value) => {
                 if value.as_word().and_then(|(kind, word)| state.add_decimal(kind, word)).is_none() {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::batch::Batch;
 use super::budget::Budget;
 use super::hash::AddressMap;
-use super::lists::Tested;
+use super::lists::ListState;
 use super::plain::Choices;
 use super::probe::Repeated;
 use super::store::Store;
@@ -58,6 +58,8 @@ pub struct Context<'a> {
     /// How many times any common table expression was computed.
     made: Cell<u64>,
     pub(super) memos: RefCell<Memos>,
+    /// Whether a copy of an expression is being evaluated [ahead](super::evaluate::Env::ahead) of its place.
+    pub(super) is_ahead: Cell<bool>,
     /// The variables of the innermost [special form](super::forms).
     pub(super) bindings: RefCell<Vec<Value>>,
     pub(super) variables: Option<&'a Variables>,
@@ -72,7 +74,7 @@ pub struct Context<'a> {
     /// The inputs of correlated subqueries, by the address of their plan.
     pub(super) repeated: RefCell<AddressMap<Repeated>>,
     /// The lists of IN and ANY, by their address.
-    pub(super) lists: RefCell<AddressMap<Tested>>,
+    pub(super) lists: RefCell<AddressMap<ListState>>,
     /// The operators whose rows are to be [counted](super::watch), by the address of their node.
     pub(super) watched: RefCell<AddressMap<Arc<Signature>>>,
     /// `Some` if a step check runs the plan in the [plain way](super::plain).
@@ -103,6 +105,7 @@ impl<'a> Context<'a> {
             ctes: RefCell::default(),
             made: Cell::new(0),
             memos: RefCell::default(),
+            is_ahead: Cell::new(false),
             bindings: RefCell::default(),
             variables: None,
             ledger: None,

@@ -21,7 +21,7 @@ impl Env<'_> {
                 Ok(value.clone())
             }
             (Form::Tagged | Form::Shared, [value, _]) => self.evaluate(value, row),
-            (Form::Attempt, [condition]) => match self.evaluate(condition, row) {
+            (Form::Attempt, [condition]) => match self.ahead(|| self.evaluate(condition, row)) {
                 Err(failure) if is_of_values(&failure) => Ok(true.into()),
                 result => result,
             },

@@ -12,7 +12,7 @@ use super::hash::{Key, is_of_values};
 use super::key_table::KeyTable;
 use crate::algebra::Expr;
 use crate::error::Failure;
-use crate::types::{DataType, Value};
+use crate::types::{DataType, Value, Volatility};
 
 knob! {
     /// Shorter lists are compared item by item.
@@ -28,8 +28,8 @@ pub(super) enum List<'e> {
 
 /// What a statement knows of a list.
 #[derive(Clone)]
-pub(super) enum Tested {
-    Once,
+pub(super) enum ListState {
+    TestedOnce,
     Unhashed,
     Hashed(Rc<ValueSet>),
 }
@@ -55,16 +55,16 @@ impl Env<'_> {
     #[inline(never)]
     fn cached(self, list: List<'_>, address: usize) -> Result<Option<Rc<ValueSet>>, Failure> {
         let known = self.ctx.lists.borrow().get(&address).cloned();
-        let (tested, set) = match known {
-            Some(Tested::Hashed(set)) => return Ok(Some(set)),
-            Some(Tested::Unhashed) => return Ok(None),
-            Some(Tested::Once) => match self.hash(list)?.map(Rc::new) {
-                Some(set) => (Tested::Hashed(Rc::clone(&set)), Some(set)),
-                None => (Tested::Unhashed, None),
+        let (state, set) = match known {
+            Some(ListState::Hashed(set)) => return Ok(Some(set)),
+            Some(ListState::Unhashed) => return Ok(None),
+            Some(ListState::TestedOnce) => match self.hash(list)?.map(Rc::new) {
+                Some(set) => (ListState::Hashed(Rc::clone(&set)), Some(set)),
+                None => (ListState::Unhashed, None),
             },
-            None => (if self.ctx.plain.is_some() { Tested::Unhashed } else { Tested::Once }, None),
+            None => (if self.ctx.plain.is_some() { ListState::Unhashed } else { ListState::TestedOnce }, None),
         };
-        self.ctx.lists.borrow_mut().insert(address, tested);
+        self.ctx.lists.borrow_mut().insert(address, state);
         Ok(set)
     }
 
@@ -88,10 +88,15 @@ impl Env<'_> {
     }
 }
 
-/// Whether an expression has one value throughout a statement.
+/// Whether an expression has one value throughout a statement. A stable function need not: `set_config` can change its result.
 fn is_constant(expr: &Expr) -> bool {
     let mut is_constant = is_pure(expr);
-    expr.walk(0, &mut |_, part| is_constant &= !matches!(part, Expr::Column(_) | Expr::Outer { .. }));
+    expr.walk(0, &mut |_, part| {
+        is_constant &= match part {
+            Expr::Call(function, _) => function.volatility() == Volatility::Immutable,
+            _ => !matches!(part, Expr::Column(_) | Expr::Outer { .. }),
+        };
+    });
     is_constant
 }
 
@@ -115,6 +120,7 @@ impl ValueSet {
                 Some(_) => _ = set.values.insert(key(value).image(), key(value)),
             }
         }
+        probe!("a list was hashed");
         Some(set)
     }
 

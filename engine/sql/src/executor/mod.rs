@@ -89,7 +89,7 @@ pub(crate) use point::is_point;
 pub(crate) use screen::has_screen_only;
 pub use spill::DiskSpill;
 pub(crate) use spool::Spool;
-pub(crate) use subquery::{MAX_ORIGINALS, Memos, have_same_answer, may_share_runs};
+pub(crate) use subquery::{MAX_SHARED, Memos, have_same_answer, may_share_runs};
 pub(crate) use window::window_filter;
 
 use evaluate::{Env, Tuple};

@@ -100,7 +100,7 @@ impl Operator for Point<'_> {
             return self.general.as_mut().map_or(Ok(None), |scan| scan.next(outer, want));
         }
         let (env, algebra::Scan { table, columns, filter, .. }) = (Env::new(self.ctx, outer), self.plan);
-        let can_exist = match self.encode_key(env) {
+        let can_exist = match env.ahead(|| self.encode_key(env)) {
             Err(failure) if is_of_values(&failure) => {
                 return self.general.insert(Box::new(Scan::new(self.ctx, self.plan)?)).next(outer, want);
             }

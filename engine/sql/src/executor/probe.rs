@@ -5,8 +5,8 @@
 //! its value. They come in the order of the scan, and the whole filter is still tested on them. So a run has the same rows as a
 //! scan, and no further errors.
 //!
-//! Nobody knows in advance how often a subquery runs, or how soon a run finds its row. So an attempt to make the table reads no more
-//! rows than the runs have cost so far, and the next attempt waits until that cost has quadrupled. The rows of a system table are in
+//! Nobody knows in advance how often a subquery runs, or how soon a run finds its row. So a try to make the table reads no more
+//! rows than the runs have cost so far, and the next try waits until that cost has quadrupled. The rows of a system table are in
 //! memory already, and are hashed at once.
 
 use std::ops::Bound;
@@ -25,8 +25,8 @@ use crate::error::Failure;
 use crate::types::Value;
 
 knob! {
-    /// The steps of repeated scans before the first attempt to hash their rows.
-    FIRST_ATTEMPT = "subquery.steps_before_hashing", 1024, at least 1
+    /// The steps of repeated scans before the first try to hash their rows.
+    FIRST_TRY = "subquery.steps_before_hashing", 1024, at least 1
 }
 
 /// A table is not hashed if it has more rows than so many runs read.
@@ -37,7 +37,7 @@ type Keys<'a> = Vec<(usize, &'a Expr)>;
 
 /// What a statement knows of an input that it reads again and again.
 pub(super) enum Repeated {
-    Scanned { runs: u64, first_step: u64, next_attempt: u64 },
+    Scanned { runs: u64, first_step: u64, next_try: u64 },
     Hashed(Rc<Hashed>),
     TooLarge,
 }
@@ -111,14 +111,14 @@ pub(super) fn of_scan<'a>(ctx: &'a Context<'a>, scan: &'a algebra::Scan) -> Resu
         return Ok(None);
     };
     let address = std::ptr::from_ref(scan).addr();
-    let first = Repeated::Scanned { runs: 0, first_step: ctx.steps(), next_attempt: FIRST_ATTEMPT.get() as u64 };
+    let first = Repeated::Scanned { runs: 0, first_step: ctx.steps(), next_try: FIRST_TRY.get() as u64 };
     let mut state = ctx.repeated.borrow_mut().remove(&address).unwrap_or(first);
-    if let Repeated::Scanned { runs, first_step, next_attempt } = &mut state {
+    if let Repeated::Scanned { runs, first_step, next_try } = &mut state {
         let spent = ctx.steps() - *first_step;
         let most = spent.min(spent / (*runs).max(1) * MAX_RUNS_OF_TABLE);
         *runs += 1;
-        if spent >= *next_attempt {
-            *next_attempt = spent * 4;
+        if spent >= *next_try {
+            *next_try = spent * 4;
             state = hash_scan(ctx, scan, &keys, most)?.unwrap_or(state);
         }
     }
@@ -147,6 +147,7 @@ fn hash_scan(ctx: &Context<'_>, scan: &algebra::Scan, keys: &Keys<'_>, most: u64
         }
     }
     drop(memory);
+    probe!("the rows of a correlated scan were hashed");
     let hashed = || Repeated::Hashed(Rc::new(Hashed::new(rows, keys)));
     Ok(Some(if ctx.take_shared(size, false) { hashed() } else { Repeated::TooLarge }))
 }

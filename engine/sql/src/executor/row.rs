@@ -141,6 +141,7 @@ impl Operator for Gate<'_> {
         let decide = || Env::new(self.ctx, outer).holds(Some(self.condition), Tuple::of(&[]));
         let is_open = self.is_open.map_or_else(decide, Ok)?;
         self.is_open = Some(is_open);
+        probe!("a gate has chosen between two scans");
         if is_open { self.input.next(outer, want) } else { Ok(None) }
     }
 }

@@ -4,7 +4,8 @@
 //! So each result is cached under the values of those columns until such a table is computed again, and an uncorrelated
 //! subquery runs once. The cache stops growing if it is hardly ever hit.
 //!
-//! The optimizer copies subqueries into the bounds of a scan, below a join, and into gates. Such copies share their cache.
+//! The optimizer copies subqueries into the bounds of a scan, below a join, and into gates. Such a copy runs [ahead](Env::ahead), and
+//! all equal subqueries that come later share its cache.
 //!
 //! A volatile subquery has no cache. As in PostgreSQL, it runs again for each outer row that it reads, even if that
 //! row has the same values as an earlier one.
@@ -15,7 +16,7 @@ use std::rc::Rc;
 
 use super::batch::WANTED;
 use super::evaluate::{Env, Tuple};
-use super::hash::{AddressMap, Key};
+use super::hash::{AddressMap, Key, is_of_values};
 use super::key_table::KeyTable;
 use super::{Context, Outer, build};
 use crate::algebra::{Binary, Expr, Node, Quantifier, Subquery, SubqueryKind};
@@ -27,8 +28,8 @@ use crate::types::Value;
 #[derive(Default)]
 pub(crate) struct Memos {
     all: AddressMap<Rc<RefCell<Memo>>>,
-    /// The first subqueries that may have copies, with the addresses of their caches.
-    originals: Vec<(Subquery, usize)>,
+    /// The first subqueries that have run ahead, with the addresses of their caches.
+    ran_ahead: Vec<(Subquery, usize)>,
     /// Whether any has [`Reuse::WithinRun`]. Only then must the start of a run look for subqueries.
     has_runs: bool,
 }
@@ -64,6 +65,8 @@ enum Answer {
     Value(Value),
     /// All rows, for IN, ANY and ALL.
     Set(Rc<Set>),
+    /// A statement goes on after such a failure in a bound or an attempt, and must not pay for it again at each row.
+    Failed(Failure),
 }
 
 /// The distinct rows of a subquery.
@@ -75,14 +78,15 @@ struct Set {
 }
 
 /// Each new subquery is compared with at most so many earlier ones.
-pub(crate) const MAX_ORIGINALS: usize = 32;
+pub(crate) const MAX_SHARED: usize = 32;
 
 /// Whether the copies of a subquery can share their cache.
 pub(crate) fn may_share_runs(subquery: &Subquery) -> bool {
     subquery.outer.iter().all(|(level, _)| *level > 1) && !subquery.plan.has_effects()
 }
 
-/// The left side of an IN is no part of the answer, and its columns move with a copy.
+/// Whether two subqueries are of one kind and run the same plan. The left side of an IN does not count: it is not cached, and a
+/// copy below a join has other column numbers there.
 pub(crate) fn have_same_answer(a: &Subquery, b: &Subquery) -> bool {
     discriminant(&a.kind) == discriminant(&b.kind) && a.plan == b.plan
 }
@@ -94,10 +98,20 @@ knob! {
 }
 
 impl Env<'_> {
+    /// Evaluates a copy of a condition, or of its values, ahead of that condition.
+    #[inline]
+    pub(super) fn ahead<T>(self, evaluate: impl FnOnce() -> T) -> T {
+        let was_ahead = self.ctx.is_ahead.replace(true);
+        let result = evaluate();
+        self.ctx.is_ahead.set(was_ahead);
+        result
+    }
+
     pub fn subquery(self, subquery: &Subquery, row: Tuple<'_>) -> Result<Value, Failure> {
         let set = match self.answer(subquery, row)? {
             Answer::Value(value) => return Ok(value),
             Answer::Set(set) => set,
+            Answer::Failed(failure) => return Err(failure),
         };
         let truth = match &subquery.kind {
             SubqueryKind::Quantified { expr, op, quantifier } => {
@@ -117,7 +131,7 @@ impl Env<'_> {
         if self.ctx.plain.is_some() && !(subquery.outer.is_empty() && subquery.plan.outer_commons().is_empty()) {
             return self.run(subquery, row);
         }
-        let memo = self.ctx.memos.borrow_mut().of(subquery);
+        let memo = self.ctx.memos.borrow_mut().of(subquery, self.ctx.is_ahead.get());
         let columns: Vec<usize> = (0..subquery.outer.len()).collect();
         let mut values = Vec::with_capacity(columns.len());
         // From inside the subquery, level 1 is `row` itself; the rows around it are one level closer from here.
@@ -145,7 +159,10 @@ impl Env<'_> {
                 return Ok(memo.answers[number].clone());
             }
         }
-        let answer = self.run(subquery, row)?;
+        let answer = match self.run(subquery, row) {
+            Err(failure) if is_of_values(&failure) => Answer::Failed(failure),
+            answer => answer?,
+        };
         let mut memo = memo.borrow_mut();
         match &mut memo.reuse {
             Reuse::ByKey => {}
@@ -214,19 +231,17 @@ impl Env<'_> {
 }
 
 impl Memos {
-    fn of(&mut self, subquery: &Subquery) -> Rc<RefCell<Memo>> {
+    fn of(&mut self, subquery: &Subquery, is_ahead: bool) -> Rc<RefCell<Memo>> {
         let address = std::ptr::from_ref(subquery).addr();
         if let Some(memo) = self.all.get(&address) {
             return Rc::clone(memo);
         }
         let mut memo = Rc::new(RefCell::new(Memo::new(subquery)));
         if may_share_runs(subquery) {
-            if let Some((_, original)) =
-                self.originals.iter().find(|(original, _)| have_same_answer(original, subquery))
-            {
-                memo = Rc::clone(&self.all[original]);
-            } else if self.originals.len() < MAX_ORIGINALS {
-                self.originals.push((subquery.clone(), address));
+            if let Some((_, earlier)) = self.ran_ahead.iter().find(|(earlier, _)| have_same_answer(earlier, subquery)) {
+                memo = Rc::clone(&self.all[earlier]);
+            } else if is_ahead && self.ran_ahead.len() < MAX_SHARED {
+                self.ran_ahead.push((subquery.clone(), address));
             }
         }
         self.all.insert(address, Rc::clone(&memo));
@@ -255,7 +270,7 @@ impl Memos {
         let result = evaluate();
         *self = ctx.memos.take();
         self.all.retain(|_, memo| memo.borrow().keys.width() == 0 && memo.borrow().ctes.is_empty());
-        self.originals.retain(|(_, address)| self.all.contains_key(address));
+        self.ran_ahead.retain(|(_, address)| self.all.contains_key(address));
         result
     }
 }
@@ -288,6 +303,7 @@ impl Answer {
         match self {
             Self::Value(value) => value.heap_size(),
             Self::Set(set) => set.size(),
+            Self::Failed(_) => 0,
         }
     }
 }

@@ -21,9 +21,11 @@ struct Watched<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Asks for the rows of the first run of an operator.
+    /// Counts the rows of the first run of an operator, if the model wants them.
     pub(crate) fn watch(&self, node: &Node, signature: Arc<Signature>) {
-        self.watched.borrow_mut().insert(std::ptr::from_ref(node).addr(), signature);
+        if self.variables.and_then(Variables::learned).is_some_and(|model| model.wants(&signature)) {
+            self.watched.borrow_mut().insert(std::ptr::from_ref(node).addr(), signature);
+        }
     }
 
     pub(super) fn is_watched(&self, node: &Node) -> bool {

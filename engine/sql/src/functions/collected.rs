@@ -39,9 +39,20 @@ fn compare(a: &Value, b: &Value, order: &[Value]) -> Ordering {
 
 /// Sorts rows, and returns the last field of each.
 fn sorted(rows: &[Value], order: &[Value]) -> Vec<Value> {
-    let mut rows: Vec<&Value> = rows.iter().collect();
-    rows.sort_by(|a, b| compare(a, b, order));
-    rows.into_iter().filter_map(|row| row.parts().last().cloned()).collect()
+    // With its first key beside it, a row is visited only for a tie. Each visit is a miss of the processor's cache.
+    let mut rows: Vec<(Value, &Value)> = rows.iter().map(|row| (row.parts().first().cloned().into(), row)).collect();
+    let descends = matches!(order.first(), Some(Value::Boolean(true)));
+    rows.sort_by(|(a, row), (b, other)| match a.compare(b).filter(|_| !order.is_empty()) {
+        Some(first) if first.is_ne() || order.len() == 2 => {
+            if descends {
+                first.reverse()
+            } else {
+                first
+            }
+        }
+        _ => compare(row, other, order),
+    });
+    rows.into_iter().filter_map(|(_, row)| row.parts().last().cloned()).collect()
 }
 
 /// Joins rows of a text and the separator before it.

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use super::conjuncts::{all, is_known, parts};
 use super::facts::Facts;
-use super::ranges::{self, Ranges, is_doubtful};
+use super::ranges::{self, Ranges, has_unknown_prefix};
 use crate::algebra::{Access, Binary, Expr, Is, KeyRange, Scan};
 use crate::functions::Function;
 use crate::schema::Table;
@@ -44,7 +44,7 @@ impl Facts<'_> {
         let conditions = parts(scan.filter.take());
         let mut ways = self.ways(scan, &conditions);
         // These need a gate.
-        ways.retain(|way| !way.access.ranges.iter().any(is_doubtful));
+        ways.retain(|way| !way.access.ranges.iter().any(has_unknown_prefix));
         let best = match ways.iter().position(|way| way.single && self.planner.index_scan) {
             Some(single) => Some(single),
             None if ways.is_empty() => None,

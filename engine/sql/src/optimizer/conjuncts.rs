@@ -71,12 +71,11 @@ pub(super) fn divide(
     let (mut down, mut here) = (Vec::new(), Vec::new());
     for condition in conditions {
         let blocked = !here.is_empty() && can_fail(&condition);
-        match if blocked { None } else { below(&condition) } {
-            Some(condition) => down.push(condition),
-            None => {
-                down.extend(attempt(&condition, budget).and_then(|attempt| below(&attempt)));
-                here.push(condition);
-            }
+        if !blocked && let Some(moved) = below(&condition) {
+            down.push(moved);
+        } else {
+            down.extend(attempt(&condition, budget).and_then(|attempt| below(&attempt)));
+            here.push(condition);
         }
     }
     (down, here)
@@ -97,15 +96,33 @@ pub(super) fn is_fixed(expr: &Expr) -> bool {
     !reads_row && !expr.has_effects()
 }
 
-/// Whether a copy of an expression can be evaluated for further rows without anybody noticing.
+/// The copies of subqueries within copies of subqueries multiply, so only those with so many levels are made.
+const MAX_COPIED_LEVELS: usize = 2;
+
+/// Whether a copy of an expression can be evaluated for further rows, without anybody noticing and at a small cost for the plan.
 pub(super) fn is_repeatable(expr: &Expr) -> bool {
-    let mut locks = false;
-    expr.walk(0, &mut |depth, part| {
-        if let (0, Expr::Subquery(subquery)) = (depth, part) {
-            subquery.plan.for_each_node(&mut |node| locks |= matches!(node, Node::Lock { .. }));
-        }
+    is_repeatable_with_locks(expr, None)
+}
+
+/// Like [`is_repeatable`], but the expression may lock rows of the table with this id.
+pub(super) fn is_repeatable_with_locks(expr: &Expr, table: Option<u32>) -> bool {
+    let mut is_repeatable = !expr.has_effects();
+    expr.walk(0, &mut |depth, part| match part {
+        Expr::Subquery(_) if depth >= MAX_COPIED_LEVELS => is_repeatable = false,
+        Expr::Subquery(subquery) if depth == 0 => subquery.plan.for_each_node(&mut |node| {
+            if let Node::Lock { locks, .. } = node {
+                is_repeatable &= locks.iter().all(|lock| Some(lock.table.id) == table);
+            }
+        }),
+        _ => {}
     });
-    !locks && !expr.has_effects()
+    is_repeatable
+}
+
+pub(super) fn has_query(expr: &Expr) -> bool {
+    let mut found = false;
+    expr.walk(0, &mut |_, part| found |= matches!(part, Expr::Subquery(_)));
+    found
 }
 
 /// The columns of a condition `a = b`.

@@ -18,38 +18,43 @@ use std::ops::Bound;
 
 use super::conjuncts::is_repeatable;
 use super::facts::Facts;
-use super::ranges::is_doubtful;
+use super::ranges::has_unknown_prefix;
 use super::unions::concatenated;
 use crate::algebra::{Access, Expr, KeyRange, Node, Scan, Subquery, SubqueryKind, Unary};
 
-/// If the other path costs less than so many lookups, nothing can be gained.
-const FEWEST_ROWS: f64 = 16.0;
+knob! {
+    /// If the other path costs less than so many lookups, nothing can be gained.
+    FEWEST_ROWS = "optimizer.gated_from", 16, at least 0
+}
 
 impl Facts<'_> {
-    /// The `plain` path of a scan, or a gated one beside it.
-    pub(super) fn gated(&self, unplanned: &Scan, plain: Scan) -> Node {
-        let is_whole = plain.access == Access::all();
-        let is_open = |path: &Scan| matches!(&path.access.ranges[..], [range] if is_doubtful(range) || is_whole && has_unknown_bound(range));
+    /// Adds a gated index to the `other` path, which the estimates have chosen, if a range has values that they cannot know.
+    pub(super) fn gated(&self, unplanned: &Scan, other: Scan) -> Node {
+        let is_whole = other.access == Access::all();
+        let may_be_wide = |path: &Scan| match &path.access.ranges[..] {
+            [range] => has_unknown_prefix(range) || is_whole && has_unknown_bound(range),
+            _ => false,
+        };
         let may_gate = self.planner.index_scan && unplanned.filter.iter().all(is_repeatable);
-        let path = self.paths(unplanned).into_iter().filter(|path| may_gate && is_open(path));
+        let path = self.paths(unplanned).into_iter().filter(|path| may_gate && may_be_wide(path));
         let path = path.min_by(|a, b| self.looked_at(a).total_cmp(&self.looked_at(b)));
-        let most = self.way_cost(&plain, self.looked_at(&plain));
-        let plain = Node::Scan(Box::new(plain));
-        let Some(path) = path else { return plain };
+        let most = self.way_cost(&other, self.looked_at(&other));
+        let other = Node::Scan(Box::new(other));
+        let Some(path) = path else { return other };
         let start = self.way_cost(&path, 0.0);
-        // Beyond so many rows, the path costs more than the plain one.
+        // Beyond so many rows, the path costs more than the other one.
         let rows = ((most - start) / (self.way_cost(&path, 1.0) - start)).min(self.rows(&path.table));
-        if rows < FEWEST_ROWS {
-            return plain;
+        if rows < FEWEST_ROWS.get() as f64 {
+            return other;
         }
         let is_wide = has_more_rows(&path, rows as i64);
         let is_narrow = Expr::Unary(Unary::Not, Box::new(is_wide.clone()));
         let behind = |gate: Expr, input| Node::Filter { input: Box::new(input), predicate: gate.attempted() };
-        concatenated(behind(is_narrow, Node::Scan(Box::new(path))), behind(is_wide, plain))
+        concatenated(behind(is_narrow, Node::Scan(Box::new(path))), behind(is_wide, other))
     }
 }
 
-fn has_unknown_bound(range: &KeyRange) -> bool {
+pub(super) fn has_unknown_bound(range: &KeyRange) -> bool {
     [&range.low, &range.high].into_iter().any(|bound| match bound {
         Bound::Included(value) | Bound::Excluded(value) => !matches!(value, Expr::Constant(_)),
         Bound::Unbounded => false,
@@ -65,15 +70,17 @@ fn has_more_rows(scan: &Scan, rows: i64) -> Expr {
     Expr::Subquery(Box::new(Subquery::new(SubqueryKind::Exists, plan)))
 }
 
-/// The plain scan of what [`Facts::gated`] has made.
-pub(super) fn plain_scan(node: &Node) -> Option<&Scan> {
-    let Node::Set { right, .. } = node else { return None };
-    let Node::Filter { input, predicate } = &**right else { return None };
-    if let Node::Scan(scan) = &**input
-        && predicate.is_gate()
-    {
-        Some(scan)
-    } else {
-        None
+/// The scan for a wide range in what [`Facts::gated`] has made. Alone, it has all rows too.
+pub(super) fn wide_scan(node: &Node) -> Option<&Scan> {
+    let Node::Set { left, right, .. } = node else { return None };
+    match [&**left, &**right] {
+        [Node::Filter { predicate: is_narrow, .. }, Node::Filter { input, predicate: is_wide }]
+            if is_wide.is_gate()
+                && matches!(is_narrow.without_attempt(), Expr::Unary(Unary::Not, inner) if **inner == *is_wide.without_attempt())
+                && let Node::Scan(scan) = &**input =>
+        {
+            Some(scan)
+        }
+        _ => None,
     }
 }

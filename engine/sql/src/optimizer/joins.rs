@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::conjuncts::{all, equal_columns, filtered, parts};
+use super::conjuncts::{all, equal_columns, filtered, has_query, parts};
 use super::estimate::{
     CACHED_ROWS, ESTIMATE, Estimate, has_key, hashing, looping, merging, penalty, share_with_partner, weight,
 };
@@ -17,6 +17,7 @@ use super::fallible::{can_fail, plan_can_fail};
 use super::graph::{Condition, Graph, Method, Part, Relation, Relations};
 use super::normal::is_movable;
 use super::order::{ascending, order};
+use super::ranges::values_of;
 use crate::algebra::{Binary, Expr, Join, JoinKind, JoinMethod, Node, Scan};
 
 knob! {
@@ -288,16 +289,8 @@ impl Facts<'_> {
         scan.filter = all(filter);
         self.choose(&mut scan);
         let mut found = false;
-        for range in &scan.access.ranges {
-            let ends = [&range.low, &range.high].into_iter().filter_map(|bound| match bound {
-                std::ops::Bound::Included(value) | std::ops::Bound::Excluded(value) => Some(value),
-                std::ops::Bound::Unbounded => None,
-            });
-            for value in range.prefix.iter().chain(ends) {
-                value.walk(0, &mut |depth, expr| {
-                    found |= matches!(expr, Expr::Outer { level, .. } if *level == depth + 1)
-                });
-            }
+        for value in scan.access.ranges.iter().flat_map(values_of) {
+            value.walk(0, &mut |depth, expr| found |= matches!(expr, Expr::Outer { level, .. } if *level == depth + 1));
         }
         found.then_some(*scan)
     }
@@ -531,12 +524,6 @@ fn methods(on: &[Expr], left_width: usize, wanted: bool) -> (Vec<(Expr, Expr)>, 
 /// Whether any condition gives join keys. `fallible` selects those that can fail, or those that cannot.
 fn has_keys(on: &[Expr], left_width: usize, fallible: bool) -> bool {
     on.iter().any(|condition| keys_of(condition, left_width, fallible).is_some())
-}
-
-fn has_query(condition: &Expr) -> bool {
-    let mut found = false;
-    condition.walk(0, &mut |_, expr| found |= matches!(expr, Expr::Subquery(_)));
-    found
 }
 
 /// The left and the right expression of an equality between the sides. `fallible` is as in [`has_keys`].

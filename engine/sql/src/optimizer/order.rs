@@ -6,7 +6,7 @@ use super::access::is_covered;
 use super::conjuncts::parts;
 use super::estimate::{penalty, sort_cost};
 use super::facts::Facts;
-use super::gates::plain_scan;
+use super::gates::wide_scan;
 use super::graph::Method;
 use crate::algebra::{
     Access, Aggregate, AggregateCall, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan,
@@ -225,7 +225,7 @@ impl Facts<'_> {
         match node {
             Node::Scan(scan) => self.arrange_scan(scan, keys),
             _ if order(node).is_by(keys) => true,
-            _ if let Some(scan) = plain_scan(node) => {
+            _ if let Some(scan) = wide_scan(node) => {
                 *node = Node::Scan(Box::new(scan.clone()));
                 self.arrange(node, keys, method)
             }

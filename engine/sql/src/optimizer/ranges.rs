@@ -13,7 +13,7 @@
 
 use std::ops::Bound;
 
-use super::conjuncts::{is_fixed, is_known, is_repeatable};
+use super::conjuncts::{has_query, is_fixed, is_known, is_repeatable, is_repeatable_with_locks};
 use crate::algebra::{
     Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Is, KeyRange, Node, Quantifier, Scan, Subquery,
     SubqueryKind, can_fail, count_visits,
@@ -26,8 +26,11 @@ knob! {
     MAX_RANGES = "optimizer.ranges", 4096, at least 1
 }
 
-/// The most expressions in the prefixes of a scan's ranges.
+/// The most expressions in the ranges of a scan.
 const MAX_SIZE: usize = 1 << 20;
+
+/// About the most values with subqueries in them.
+const MAX_COPIED_QUERIES: usize = 16;
 
 /// Only the first ORs of a filter are tried, because each is combined with all other conditions.
 const MAX_ORS: usize = 4;
@@ -43,7 +46,7 @@ pub(super) struct Ranges {
 
 /// What the conditions say about one column.
 #[derive(Default)]
-struct Known {
+struct Constraints {
     /// The only possible values, and the position of the condition that says so. `None` for the position if the
     /// condition must still be checked, because its evaluation can fail.
     values: Option<(Vec<Expr>, Option<usize>)>,
@@ -51,7 +54,7 @@ struct Known {
     high: Option<Bound<Expr>>,
 }
 
-impl Known {
+impl Constraints {
     fn add_prefix(&mut self, prefix: Option<Expr>) {
         if let (Some(first), None, None) = (prefix, &self.low, &self.high)
             && let Some(after) = call(&AFTER_PREFIX, vec![first.clone()])
@@ -64,28 +67,35 @@ impl Known {
 /// The sets of ranges of which each has all rows that the conditions admit. `key` has columns of the table.
 pub(super) fn of_key(scan: &Scan, key: &[usize], conditions: &[Expr]) -> Vec<Ranges> {
     let conditions: Vec<&Expr> = conditions.iter().map(Expr::without_attempt).collect();
-    let plain = of_conjuncts(scan, key, &conditions);
-    // Only an attempt keeps an AND in one piece, and that has one branch.
-    let is_or =
+    let without_or = of_conjuncts(scan, key, &conditions);
+    // A filter is split at its ANDs, but an attempt is not. Such an AND is treated like an OR with one branch.
+    let has_branches =
         |nth: &usize| matches!(conditions[*nth], or @ Expr::Binary(Binary::Or | Binary::And, ..) if !or.has_effects());
-    let ors = (0..conditions.len()).filter(is_or).take(MAX_ORS);
-    let mut all: Vec<Ranges> = ors.filter_map(|nth| of_branches(scan, key, &conditions, nth, plain.as_ref())).collect();
-    all.splice(0..0, plain);
+    let ors = (0..conditions.len()).filter(has_branches).take(MAX_ORS);
+    let mut all: Vec<Ranges> =
+        ors.filter_map(|nth| of_branches(scan, key, &conditions, nth, without_or.as_ref())).collect();
+    all.splice(0..0, without_or);
     all
 }
 
 /// The ranges of each branch of the OR at position `or`, together with the other conditions. `None` if a branch adds nothing to
-/// the `plain` ranges of these.
-fn of_branches(scan: &Scan, key: &[usize], conditions: &[&Expr], or: usize, plain: Option<&Ranges>) -> Option<Ranges> {
+/// the ranges that these have `without_or`.
+fn of_branches(
+    scan: &Scan,
+    key: &[usize],
+    conditions: &[&Expr],
+    or: usize,
+    without_or: Option<&Ranges>,
+) -> Option<Ranges> {
     let branches = branches(conditions[or]);
     let most = MAX_RANGES.get().max(branches.len());
     let (mut all, mut size) = (Ranges { ranges: Vec::new(), implied: (0..conditions.len()).collect() }, 0);
     for branch in branches {
         // The first bound of a column counts, so the branch comes first.
         let found = of_conjuncts(scan, key, &[&branch, conditions].concat())?;
-        size += found.ranges.iter().flat_map(|range| &range.prefix).map(Expr::size).sum::<usize>();
+        size += found.ranges.iter().flat_map(values_of).map(weight).sum::<usize>();
         let is_too_large = all.ranges.len() + found.ranges.len() > most || size > MAX_SIZE;
-        if is_too_large || plain.is_some_and(|plain| plain.ranges == found.ranges) {
+        if is_too_large || without_or.is_some_and(|without_or| without_or.ranges == found.ranges) {
             return None;
         }
         let holds = |nth: usize| found.implied.contains(&nth);
@@ -153,10 +163,23 @@ fn of_conjuncts(scan: &Scan, key: &[usize], conditions: &[&Expr]) -> Option<Rang
     Some(Ranges { ranges: ranges.collect(), implied })
 }
 
+/// What a copy of a value counts toward [`MAX_SIZE`]. A subquery has a whole plan, which each estimate visits.
+fn weight(value: &Expr) -> usize {
+    if !is_known(value) && has_query(value) { MAX_SIZE / MAX_COPIED_QUERIES } else { value.size() }
+}
+
+pub(super) fn values_of(range: &KeyRange) -> impl Iterator<Item = &Expr> {
+    let bounds = [&range.low, &range.high].into_iter().filter_map(|bound| match bound {
+        Bound::Included(value) | Bound::Excluded(value) => Some(value),
+        Bound::Unbounded => None,
+    });
+    range.prefix.iter().chain(bounds)
+}
+
 /// Whether all combinations of the prefixes with the values stay within [`MAX_SIZE`].
 fn is_small(prefixes: &[Vec<Expr>], values: &[Expr]) -> bool {
-    let of_prefixes: usize = prefixes.iter().flatten().map(Expr::size).sum();
-    let of_values: usize = values.iter().map(Expr::size).sum();
+    let of_prefixes: usize = prefixes.iter().flatten().map(weight).sum();
+    let of_values: usize = values.iter().map(weight).sum();
     of_prefixes * values.len() + of_values * prefixes.len() <= MAX_SIZE
 }
 
@@ -182,7 +205,7 @@ fn array_for(column: usize, scan: &Scan, conditions: &[&Expr]) -> Option<Expr> {
         }
         _ => condition
             .as_membership()
-            .filter(|(value, array)| is_column(value) && is_fixed(array))
+            .filter(|(value, array)| is_column(value) && is_fixed(array) && is_repeatable(array))
             .map(|(_, array)| array.clone()),
     })
 }
@@ -192,7 +215,7 @@ fn collected(input: Node) -> Expr {
     let call = AggregateCall {
         function: AggregateFunction::Collect,
         args: vec![Expr::Column(0)],
-        distinct: false,
+        distinct: true,
         filter: None,
     };
     let all = Aggregate { input, groups: Vec::new(), calls: vec![call], method: AggregateMethod::Hash };
@@ -208,18 +231,21 @@ pub(super) fn collected_query(value: &Expr) -> Option<&Node> {
 
 /// Collects what the conditions say about a column of the table. The binder has checked that the types compare. If a value fails
 /// to evaluate, the scan reads more rows instead.
-fn known(column: usize, scan: &Scan, conditions: &[&Expr]) -> Known {
+fn known(column: usize, scan: &Scan, conditions: &[&Expr]) -> Constraints {
     count_visits(conditions.len());
-    let mut known = Known::default();
+    let mut known = Constraints::default();
+    // A queue takes a job by `id = (SELECT … FOR UPDATE)`. As the only condition, that runs for the table's first row anyway.
+    let lockable = (conditions.len() == 1).then_some(scan.table.id);
+    let is_bound = |value: &Expr| is_known(value) || is_fixed(value) && is_repeatable_with_locks(value, lockable);
     let is_column = |expr: &Expr| matches!(expr, Expr::Column(position) if scan.columns[*position] == column);
     let is_text = |expr: &Expr| is_column(expr) && scan.table.columns[column].datatype.widest() == DataType::Text;
     for (nth, condition) in conditions.iter().enumerate() {
         match condition {
-            Expr::Between { expr, low, high, negated: false } if is_column(expr) && is_fixed(low) && is_fixed(high) => {
+            Expr::Between { expr, low, high, negated: false } if is_column(expr) && is_bound(low) && is_bound(high) => {
                 known.low.get_or_insert(Bound::Included((**low).clone()));
                 known.high.get_or_insert(Bound::Included((**high).clone()));
             }
-            Expr::In { expr, list, negated: false } if is_column(expr) && list.iter().all(is_fixed) => {
+            Expr::In { expr, list, negated: false } if is_column(expr) && list.iter().all(is_bound) => {
                 known.values.get_or_insert_with(|| (list.clone(), list.iter().all(is_known).then_some(nth)));
             }
             Expr::Is { expr, what: Is::Null, negated: false } if is_column(expr) => {
@@ -228,7 +254,7 @@ fn known(column: usize, scan: &Scan, conditions: &[&Expr]) -> Known {
                 known.values = Some((values, Some(nth)));
             }
             Expr::Like { expr, pattern, escape, insensitive: false, negated: false }
-                if is_text(expr) && is_fixed(pattern) =>
+                if is_text(expr) && is_bound(pattern) =>
             {
                 let escape = Expr::Constant(String::from_iter(*escape).into());
                 known.add_prefix(call(&LIKE_PREFIX, vec![(**pattern).clone(), escape]));
@@ -237,13 +263,13 @@ fn known(column: usize, scan: &Scan, conditions: &[&Expr]) -> Known {
                 if function.name() == "starts_with"
                     && let (Function::Scalar(_), [text, prefix]) = (function, &args[..])
                     && is_text(text)
-                    && is_fixed(prefix) =>
+                    && is_bound(prefix) =>
             {
                 known.add_prefix(Some(prefix.clone()));
             }
             condition => {
                 let Some((op, position, value)) = condition.as_comparison() else { continue };
-                if scan.columns[position] != column || !is_fixed(value) {
+                if scan.columns[position] != column || !is_bound(value) {
                     continue;
                 }
                 match op {
@@ -275,6 +301,6 @@ fn call(function: &'static Scalar, args: Vec<Expr>) -> Option<Expr> {
 }
 
 /// Whether a range comes from a prefix that only the execution knows. If that is empty, the scan reads far more than its estimate.
-pub(super) fn is_doubtful(range: &KeyRange) -> bool {
+pub(super) fn has_unknown_prefix(range: &KeyRange) -> bool {
     matches!(&range.high, Bound::Excluded(Expr::Call(function, _)) if *function == Function::Scalar(&AFTER_PREFIX))
 }

@@ -9,6 +9,7 @@ use super::access::conditions_of;
 use super::conjuncts::{equal_columns, parts};
 use super::estimate::Lookup;
 use super::facts::{Facts, Sources, origin_in_pair};
+use super::gates::has_unknown_bound;
 use super::graph::{Graph, Relations};
 use crate::algebra::{Expr, JoinKind, Node, Scan};
 use crate::settings::learned::{Filter, Signature};
@@ -40,6 +41,8 @@ impl Facts<'_> {
     /// `None` unless the operator is a scan, or an inner join of such operators.
     pub fn signature(&self, node: &Node) -> Option<Signature> {
         match node {
+            // The subquery of a gate has bounds without their conditions, so it would pass for a scan of all rows.
+            Node::Scan(scan) if scan.filter.is_none() && scan.access.ranges.iter().any(has_unknown_bound) => None,
             Node::Scan(scan) => self.signature_of_scan(scan, conditions_of(scan)),
             Node::Join(join) if join.kind == JoinKind::Inner => {
                 let mut signature = self.signature_of_input(&join.left)?;

@@ -49,8 +49,11 @@ impl Facts<'_> {
             _ => return None,
         };
         let [first, second] = branches(if is_left { &join.left } else { &join.right })?;
-        // Only a small table gains, and it must not multiply the work of planning.
-        let is_cheap = matches!(other, Node::Scan(_) | Node::Values { .. }) && !plan_can_fail(other);
+        // Each side is planned twice, so joins within them would multiply the work.
+        let mut is_cheap = matches!(other, Node::Scan(_) | Node::Values { .. }) && !plan_can_fail(other);
+        for branch in [first, second] {
+            branch.for_each_node(&mut |node| is_cheap &= !matches!(node, Node::Join(_)));
+        }
         let mut size = PARTS_OF_OPERATOR;
         other.walk(0, &mut |_, _| size += 1);
         if join.method != JoinMethod::NestedLoop

@@ -7,7 +7,7 @@ use crate::algebra::{
     Access, AggregateCall, BYTES_PER_PART, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Quantifier, Scan,
     SetOperator, SortKey, Subquery, SubqueryKind, Unary, count_visits,
 };
-use crate::executor::{MAX_ORIGINALS, Profile, Tally, have_same_answer, may_share_runs};
+use crate::executor::{MAX_SHARED, Profile, Tally, have_same_answer, may_share_runs};
 use crate::functions::Function;
 use crate::optimizer::Facts;
 use crate::types::Value;
@@ -46,13 +46,13 @@ fn originals(plan: &Node, profile: Option<&Profile>) -> Vec<(Subquery, usize)> {
     let mut originals: Vec<(Subquery, usize)> = Vec::new();
     plan.walk(0, &mut |_, expr| {
         let Expr::Subquery(subquery) = expr else { return };
-        let (address, has_room) = (std::ptr::from_ref(&**subquery).addr(), originals.len() < MAX_ORIGINALS);
+        let (address, has_room) = (std::ptr::from_ref(&**subquery).addr(), originals.len() < MAX_SHARED);
         match originals.iter_mut().find(|(original, _)| have_same_answer(original, subquery)) {
             Some((_, shown)) if profile.is_some_and(|profile| profile.tally(&subquery.plan).starts > 0) => {
-                *shown = address
+                *shown = address;
             }
             None if has_room && subquery.outer.is_empty() && may_share_runs(subquery) => {
-                originals.push(((**subquery).clone(), address))
+                originals.push(((**subquery).clone(), address));
             }
             _ => {}
         }

@@ -6,6 +6,9 @@
 //! weighted mean of the nearest ones (after Ivanov and Bartunov, "Adaptive Cardinality Estimation", 2017). Conditions are
 //! near if they differ only in constants, and these are about equally frequent and equally large.
 //!
+//! Counting slows a query down. So once the predictions for a kind of operator have held a few times in a row, only a sample of
+//! its runs is counted, until a count contradicts them.
+//!
 //! A database or a node has one model, in memory. It learns from rows and never from time, so a replay learns the same.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +25,12 @@ knob! {
 }
 /// How many observations make a prediction.
 const NEIGHBORS: usize = 3;
+
+/// A prediction holds if the count differs from it by at most this factor.
+const TOLERANCE: f64 = 1.25;
+/// After so many predictions in a row have held, one of `SAMPLE` runs is counted.
+const CONFIRMATIONS: u32 = 3;
+const SAMPLE: u32 = 16;
 
 /// What a scan or a join returns, whatever its methods and its order are.
 #[derive(Clone, Debug, Default)]
@@ -100,9 +109,17 @@ struct Observation {
     filters: Vec<Filter>,
     /// The logarithm of the real rows, less [`Signature::log_base`].
     correction: f64,
+    /// How many predictions in a row have held for filters of this shape, up to this observation.
+    confirmations: u32,
+    /// The runs with filters of this shape since then.
+    later_runs: u32,
 }
 
 impl Observation {
+    fn has_shape_of(&self, filters: &[Filter]) -> bool {
+        self.filters.iter().map(|own| own.shape).eq(filters.iter().map(|other| other.shape))
+    }
+
     /// `None` if the observation has a filter that `filters` lack, because that filter may be the cause of its correction.
     fn distance(&self, filters: &[Filter]) -> Option<f64> {
         // The unit is a factor of e in a selectivity. A further filter counts as 8, and a column's whole range as 4.
@@ -118,11 +135,30 @@ impl Observation {
 }
 
 impl Learned {
+    /// Whether the run that begins now should be counted.
+    pub(crate) fn wants(&self, signature: &Signature) -> bool {
+        let mut model = self.0.write();
+        let observations =
+            model.subjects.get_mut(&signature.subject).into_iter().flat_map(|history| &mut history.observations);
+        observations.rev().find(|known| known.has_shape_of(&signature.filters)).is_none_or(|newest| {
+            newest.later_runs = newest.later_runs.wrapping_add(1);
+            newest.confirmations < CONFIRMATIONS || newest.later_runs % SAMPLE == 0
+        })
+    }
+
     pub(crate) fn observe(&self, signature: &Signature, rows: u64) {
+        let error = |predicted: f64| predicted.max(1.0) / (rows as f64).max(1.0);
+        let has_held = self
+            .0
+            .read()
+            .predict(signature)
+            .is_some_and(|predicted| (1.0 / TOLERANCE..=TOLERANCE).contains(&error(predicted)));
         let Model { subjects, clock } = &mut *self.0.write();
         *clock += 1;
         let History { observations, last_observed } = subjects.entry(signature.subject.clone()).or_default();
         *last_observed = *clock;
+        let newest = observations.iter().rfind(|known| known.has_shape_of(&signature.filters));
+        let confirmations = newest.filter(|_| has_held).map_or(0, |newest| newest.confirmations.saturating_add(1));
         let base = signature.log_base();
         // No rows at all confirm any estimate below one.
         let mut correction = if rows == 0 { base.min(0.0) } else { libm::log(rows as f64) } - base;
@@ -130,7 +166,7 @@ impl Learned {
             // The rows vary with the parameters. A moving average keeps the plan from changing at each execution.
             correction = 0.75 * observations.remove(same).correction + 0.25 * correction;
         }
-        observations.push(Observation { filters: signature.filters.clone(), correction });
+        observations.push(Observation { filters: signature.filters.clone(), correction, confirmations, later_runs: 0 });
         if observations.len() > OBSERVATIONS.get() {
             observations.remove(0);
         }
@@ -142,15 +178,19 @@ impl Learned {
 
     /// The number of rows; `None` if nothing similar has been observed.
     pub(crate) fn predict(&self, signature: &Signature) -> Option<f64> {
-        let model = self.0.read();
-        let newest_first = model.subjects.get(&signature.subject)?.observations.iter().rev();
+        self.0.read().predict(signature).inspect(|_| probe!("the optimizer has used a learned estimate"))
+    }
+}
+
+impl Model {
+    fn predict(&self, signature: &Signature) -> Option<f64> {
+        let newest_first = self.subjects.get(&signature.subject)?.observations.iter().rev();
         let mut near: Vec<(f64, f64)> =
             newest_first.filter_map(|known| Some((known.distance(&signature.filters)?, known.correction))).collect();
         near.sort_by(|a, b| a.0.total_cmp(&b.0));
         if near.is_empty() {
             return None;
         }
-        probe!("the optimizer has used a learned estimate");
         let (mut sum, mut weights) = (0.0, 0.0);
         for (distance, correction) in near.iter().take(NEIGHBORS) {
             let weight = 1.0 / (distance * distance + 1e-9);
@@ -177,6 +217,15 @@ mod tests {
         model.observe(&signature(1, &[1, 3]), 50);
         let predicted = |shapes| model.predict(&signature(1, shapes)).map(f64::round);
         assert_eq!([predicted(&[1, 2, 3]), predicted(&[1]), predicted(&[1, 2])], [Some(50.0), None, None]);
+    }
+
+    #[test]
+    fn predictions_that_hold_are_only_sampled_until_one_fails() {
+        let (model, signature) = (Learned::default(), signature(1, &[1]));
+        let counted = |runs, rows| {
+            (0..runs).filter(|_| model.wants(&signature).then(|| model.observe(&signature, rows)).is_some()).count()
+        };
+        assert_eq!([counted(4, 50), counted(32, 50), counted(16, 5_000), counted(3, 5_000)], [4, 2, 1, 3]);
     }
 
     #[test]

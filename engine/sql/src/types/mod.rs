@@ -98,6 +98,8 @@ impl PartialEq for Value {
             (Self::Float(a), Self::Float(b)) => a.total_cmp(b).is_eq(),
             (Self::Text(a), Self::Text(b)) => a == b,
             (Self::Null | Self::Boolean(_) | Self::Integer(_) | Self::Float(_) | Self::Text(_), _) => false,
+            // The elements 7 and 7.0 compare and print alike, but divide differently.
+            (Self::Array(_), Self::Array(_)) | (Self::Record(_), Self::Record(_)) => self.parts() == other.parts(),
             // 1.0 and 1.00 are equal, but not identical.
             (a, b) => a.compare(b) == Some(Ordering::Equal) && a.to_string() == b.to_string(),
         }

@@ -21,14 +21,16 @@ const SETTINGS: [(&str, usize); 10] = [
 const UNLIMITED: usize = 1 << 30;
 
 /// The values suit inputs of tens of rows.
-const KNOBS: [(&str, &[usize]); 19] = [
+const KNOBS: [(&str, &[usize]); 22] = [
     ("bytecode.min_rows", &[1, 1, 2, 3, 8, 32]),
     ("executor.batch", &[1, 2, 3, 4, 7, 16, 24, 512]),
     ("executor.batch_texts", &[100, UNLIMITED, UNLIMITED]),
     ("hash_join.partitions", &[2, 2, 3, 5]),
     ("join.kept", &[0, 300, UNLIMITED]),
+    ("list.hashed_from", &[1, 1, 3, 12]),
     ("optimizer.cached_rows", &[1, 2000]),
     ("optimizer.exhaustive_joins", &[1, 8, 8]),
+    ("optimizer.gated_from", &[0, 0, 16]),
     ("optimizer.ranges", &[1, 3, 4096, 4096]),
     ("parallel.first_part", &[60, 150, 400, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("parallel.part_memory", &[300, 1000, UNLIMITED, UNLIMITED]),
@@ -41,6 +43,7 @@ const KNOBS: [(&str, &[usize]); 19] = [
     ("spill.memory", &[0, 150, 300, 450, 700, 1000, 1500, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("spool.memory", &[0, 500, 3000]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
+    ("subquery.steps_before_hashing", &[1, 1, 50, 1024]),
 ];
 
 /// Runs all parts of a parallel query, one after the other. Only on a node can workers pause and take turns.

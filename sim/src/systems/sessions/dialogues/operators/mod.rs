@@ -41,13 +41,15 @@ const PLAIN_KNOBS: [(&str, &[usize]); 6] = [
     ("spill.memory", &[UNLIMITED]),
 ];
 
-const SUBJECT_KNOBS: [(&str, &[usize]); 18] = [
+const SUBJECT_KNOBS: [(&str, &[usize]); 21] = [
     ("bytecode.min_rows", &[1, 1, 1, 2, 3, 5, 32]),
     ("executor.batch", &[1, 2, 3, 4, 5, 8, 17, 512, 512]),
     ("executor.batch_texts", &[0, 40, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("hash_join.partitions", &[2, 2, 3]),
     ("join.kept", &[0, 300, UNLIMITED]),
+    ("list.hashed_from", &[1, 1, 3, 12]),
     ("optimizer.cached_rows", &[1, 2000, 2000]),
+    ("optimizer.gated_from", &[0, 0, 16]),
     ("optimizer.ranges", &[2, 4096, 4096, 4096]),
     ("parallel.first_part", &[60, 120, 250, 500, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("parallel.part_memory", &[300, 600, 1200, UNLIMITED, UNLIMITED, UNLIMITED]),
@@ -60,6 +62,7 @@ const SUBJECT_KNOBS: [(&str, &[usize]); 18] = [
     ("spill.memory", &[0, 200, 400, 700, 1100, 1800, 3000, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("spool.memory", &[0, 500, UNLIMITED]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
+    ("subquery.steps_before_hashing", &[1, 1, 50, 1024]),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
