@@ -29,6 +29,11 @@ impl Table {
         self.rows.len()
     }
 
+    /// The first value, if it is a whole number.
+    pub fn number(&self) -> Option<u64> {
+        self.rows.first()?.first()?.as_ref()?.parse().ok()
+    }
+
     /// The first line of a plan. A text in it can have line breaks, so the line ends with its counts.
     pub fn top_of_plan(&self) -> String {
         let plan: String = self.rows.iter().map(show).collect();

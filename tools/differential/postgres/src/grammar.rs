@@ -16,6 +16,7 @@ const TEMPLATES: &str = concat!(
     include_str!("routines.txt"),
     include_str!("evaluations.txt"),
     include_str!("spellings.txt"),
+    include_str!("cliffs.txt"),
 );
 
 /// Rules that are no types, but give expressions that a query can select on their own.

@@ -3,6 +3,7 @@
 //! It is a client of both, and starts neither. See `docs/internals/differential.md`.
 
 mod answer;
+mod cliffs;
 mod grammar;
 mod report;
 mod run;
@@ -32,7 +33,7 @@ struct Arguments {
     /// The connection to PostgreSQL. The database must have the locale C.UTF-8.
     #[arg(long, value_name = "CONNECTION")]
     postgres: String,
-    /// The number of queries. It is rounded up to whole rounds.
+    /// The number of queries. Without --cliffs, it is rounded up to whole rounds.
     #[arg(long, default_value_t = 10_000)]
     queries: u64,
     /// A seed always gives the same statements.
@@ -41,6 +42,9 @@ struct Arguments {
     /// Runs only this round, and prints its tables and writes to standard error.
     #[arg(long)]
     round: Option<u64>,
+    /// Searches instead for statements whose work grows faster with the tables than in PostgreSQL.
+    #[arg(long, conflicts_with = "round")]
+    cliffs: bool,
     /// Prints the report as JSON.
     #[arg(long)]
     json: bool,
@@ -61,7 +65,11 @@ async fn execute(arguments: &Arguments) -> Result<u8> {
     ];
     let mut runner = Runner { clients, echo: arguments.round.is_some(), report: Report::default() };
     // The mismatches so far matter even if a server has crashed.
-    let ended = rounds(&mut runner, arguments).await;
+    let ended = if arguments.cliffs {
+        runner.search_cliffs(arguments.seed, arguments.queries).await
+    } else {
+        rounds(&mut runner, arguments).await
+    };
     let report = runner.report;
     let text = if arguments.json { report.json().to_string() } else { report.to_string() };
     writeln!(std::io::stdout(), "{text}")?;
@@ -78,7 +86,7 @@ async fn rounds(runner: &mut Runner, arguments: &Arguments) -> Result<()> {
     let count = arguments.round.map_or(arguments.queries.div_ceil(QUERIES_PER_ROUND), |_| 1);
     let progress = Progress::new(count, "rounds", None);
     for round in (0..count).map(|round| arguments.round.unwrap_or(round)) {
-        runner.report.round = round;
+        runner.report.round = Some(round);
         let generator = Generator::new(&grammar, arguments.seed, round);
         runner.round(generator).await.with_context(|| format!("round {round}"))?;
         progress.advance(1);

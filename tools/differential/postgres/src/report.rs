@@ -11,8 +11,8 @@ use crate::answer::Difference;
 
 #[derive(Default)]
 pub struct Report {
-    /// The current round.
-    pub round: u64,
+    /// The current round. The search for cliffs has none.
+    pub round: Option<u64>,
     pub queries: u64,
     /// The queries that succeeded on PostgreSQL.
     pub succeeded: u64,
@@ -26,7 +26,7 @@ pub struct Report {
 #[derive(Default)]
 struct Example {
     count: u64,
-    round: u64,
+    round: Option<u64>,
     sql: String,
     sides: [String; 2],
 }
@@ -70,10 +70,18 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for ((what, _), Example { count, round, sql, sides: [orrery, postgres] }) in &self.kinds {
-            writeln!(f, "-- {what}, {count} times (--round {round})\n{sql};")?;
+            let hint = round.map(|round| format!(" (--round {round})")).unwrap_or_default();
+            writeln!(f, "-- {what}, {count} times{hint}\n{sql};")?;
             writeln!(f, "--   Orrery:     {orrery}\n--   PostgreSQL: {postgres}")?;
         }
         let Self { queries, binary, other_statements, .. } = self;
+        if self.round.is_none() {
+            let (succeeded, mismatches) = (self.percent_succeeded(), self.mismatches());
+            return write!(
+                f,
+                "{queries} statements, {succeeded:.1} % succeeded on PostgreSQL, {mismatches} cliffs or mismatches"
+            );
+        }
         writeln!(f, "{queries} queries ({binary} with types and binary values), {other_statements} other statements")?;
         let others = 100 * self.others_succeeded / self.other_statements.max(1);
         writeln!(
