@@ -2,7 +2,7 @@
 # Shows without the supervisor why ZooKeeper does not start after a crash. strace kills the real server, or shows that a file was
 # never synced. The script then imitates a power loss: it empties that file, or overwrites its header with zeros.
 #
-#   zookeeper.sh empty-log | zero-header | first-snapshot | no-fault
+#   zookeeper.sh empty-log | zero-header | first-snapshot | torn-snapshot | no-fault
 #
 # It needs strace, and `tools/programs/run --only install zookeeper`. The server listens on 127.0.0.1:$PORT [default: 21810].
 # It exits with 1 if the server does not start again, with 0 if it has its data, and with 2 after any other error.
@@ -32,14 +32,17 @@ stop() {
   wait
 } 2>/dev/null
 
-# ask METHOD calls that method of the client for the node /item.
+# ask METHOD [ARGUMENT] calls that method of the client for the node /item.
 ask() {
   PYTHONPATH=$prefix/python python3 -Bc "from kazoo.client import KazooClient
 client = KazooClient('127.0.0.1:$port')
 client.start(timeout=10)
-print(client.$1('/item'))
+print(client.$1('/item', ${2-}))
 client.stop()"
 }
+
+# Prints the calls of the last server for the file that strace has watched.
+was_synced() { cat "$folder/calls" && grep -q 'sync(' "$folder/calls"; }
 
 # After a restart, the first request opens a new log. Its name follows the three changes of the first session.
 kill_at_first() {
@@ -50,7 +53,8 @@ kill_at_first() {
 }
 
 start -P "$data/snapshot.0"
-ask create
+# With its value, a snapshot has several sectors.
+ask create "b'x' * 1000"
 stop
 case ${1-} in
 empty-log) kill_at_first write ;;
@@ -59,15 +63,23 @@ zero-header)
   dd if=/dev/zero of="$data/log.4" bs=512 count=1 conv=notrunc status=none
   ;;
 first-snapshot)
-  cat "$folder/calls"
-  if grep -q 'sync(' "$folder/calls"; then exit 0; fi
+  if was_synced; then exit 0; fi
   : >"$data/snapshot.0"
   ;;
+torn-snapshot)
+  if was_synced; then exit 0; fi
+  # A restart takes the next snapshot.
+  start -P "$data/snapshot.3"
+  stop
+  if was_synced; then exit 0; fi
+  : >"$data/snapshot.0"
+  dd if=/dev/zero of="$data/snapshot.3" bs=512 count=1 conv=notrunc status=none
+  ;;
 no-fault) ;;
-*) echo "Choose empty-log, zero-header, first-snapshot or no-fault." >&2 && exit 2 ;;
+*) echo "Choose empty-log, zero-header, first-snapshot, torn-snapshot or no-fault." >&2 && exit 2 ;;
 esac
 if ! start; then
   grep '^java.*Exception' "$folder/log"
   exit 1
 fi
-ask get
+ask exists

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034
 # One node of ZooKeeper, on the machine's Java. By default, it would listen on all addresses, also with a web server.
 version=3.8.0
-known='^does-not-start: .*(No snapshot found|EOFException|invalid magic number)'
+known='^does-not-start: .*(No snapshot found|valid snapshots|EOFException|invalid magic number)'
 
 fetch() {
   need java
