@@ -10,7 +10,7 @@ from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from . import BenchmarkError, pgbench, progress, tpch
+from . import BenchmarkError, everyday, pgbench, progress, tpch
 from .options import Options, parse
 from .report import Results
 from .systems import SQL_ERRORS
@@ -34,11 +34,13 @@ def benchmarks(options: Options) -> dict[str, Results]:
         scratch = Path(name)
         # PostgreSQL may run as another user.
         scratch.chmod(0o755)
-        if options.only != "pgbench":
+        if options.only in {None, "tpch"}:
             with locked(options.keep or scratch) as databases:
                 results["tpch"] = tpch.benchmark(options, databases, scratch)
-        if options.only != "tpch":
+        if options.only in {None, "pgbench"}:
             results["pgbench"] = pgbench.benchmark(options, scratch)
+        if options.only in {None, "everyday"}:
+            results["everyday"] = everyday.benchmark(options, scratch)
     return results
 
 

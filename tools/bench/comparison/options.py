@@ -8,6 +8,7 @@ from pathlib import Path
 
 QUERIES = [str(number) for number in range(1, 23)]
 PEERS = ["postgres", "duckdb"]
+FEWEST_ORDERS = 1000
 
 
 @dataclass(frozen=True)
@@ -29,6 +30,7 @@ class Options:
     renew: bool
     seconds: int
     pgbench_scale: int
+    orders: int
 
 
 def positive(kind: Callable[[str], float]) -> Callable[[str], float]:
@@ -54,13 +56,13 @@ def some_of(known: Iterable[str]) -> Callable[[str], list[str]]:
 def parse() -> Options:
     parser = argparse.ArgumentParser(
         prog="tools/bench/compare",
-        description="Runs TPC-H and pgbench through `orrery serve`, beside PostgreSQL 15 and DuckDB.",
+        description="Runs TPC-H, pgbench and everyday queries in `orrery serve`, beside PostgreSQL 15 and DuckDB.",
         epilog="The exit code is 1 if a query fails, or if answers or counts differ, and 2 if the run cannot go on.",
     )
     count, amount = positive(int), positive(float)
     add = parser.add_argument
     add("orrery", type=Path, help="the program, such as target/release/orrery")
-    add("--only", choices=["tpch", "pgbench"], help="run one of the two benchmarks")
+    add("--only", choices=["tpch", "pgbench", "everyday"], help="run one of the three benchmarks")
     add("--beside", type=some_of(PEERS), default=PEERS, metavar="LIST", help="postgres, duckdb, both (default) or none")
     add("--keep", type=Path, metavar="FOLDER", help="keep the databases of TPC-H here, and use those that are here")
     add("--pool", type=count, default=2048, metavar="MIB", help="pool_size and shared_buffers (%(default)s)")
@@ -80,11 +82,15 @@ def parse() -> Options:
     add = parser.add_argument_group("pgbench").add_argument
     add("--seconds", type=count, default=5, help="the length of a run (%(default)s)")
     add("--pgbench-scale", type=count, default=16, metavar="N", help="1 has 100,000 accounts (%(default)s)")
+    add = parser.add_argument_group("everyday queries").add_argument
+    add("--orders", type=count, default=500_000, metavar="N", help="the rows of the larger table (%(default)s)")
     options = Options(**vars(parser.parse_args()))
     if not options.orrery.is_file():
         parser.error(f"there is no program {options.orrery}; build it with `cargo build --release -p cli`")
     if options.renew and (not options.counts or options.queries != QUERIES):
         parser.error("--renew needs --counts, and all queries")
-    if options.counts and options.only == "pgbench":
-        parser.error("--counts needs TPC-H; leave out --only pgbench")
+    if options.counts and options.only not in {None, "tpch"}:
+        parser.error(f"--counts needs TPC-H; leave out --only {options.only}")
+    if options.orders < FEWEST_ORDERS:
+        parser.error(f"--orders must be at least {FEWEST_ORDERS}")
     return options
