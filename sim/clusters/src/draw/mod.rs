@@ -263,12 +263,13 @@ mod tests {
         Kind::all().map(|kind| (kind, seeds.iter().filter(|kinds| kinds.contains(&kind)).count())).collect()
     }
 
+    /// Up to half of the seeds chase the leader or play a comeback, and have no other brief faults.
     #[test]
-    fn each_harmless_kind_is_on_in_about_half_of_the_seeds() {
+    fn each_harmless_kind_is_on_in_at_least_about_a_quarter_of_the_seeds() {
         for nodes in ["count = 1", "count = 2", "count = 9"] {
             for (kind, seeds) in seeds_by_kind("count = 5", nodes) {
                 assert!(
-                    if kind.is_destructive() { seeds == 0 } else { (20..85).contains(&seeds) },
+                    if kind.is_destructive() { seeds == 0 } else { (15..85).contains(&seeds) },
                     "{kind:?}: {seeds}"
                 );
             }

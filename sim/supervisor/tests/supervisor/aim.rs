@@ -89,11 +89,11 @@ fn priorities_let_a_thread_overtake_but_starve_none() {
     Place::new().expect(1, &format!("sim exec --seeds 0..200 --max-failures 1 -- sh -c '{script}'"), "with code 9");
 }
 
-/// The child makes 200 calls, so without lags it is done long before its parent has slept for 100 ms.
+/// The child makes 2,000 calls, so without lags it is done long before its parent has slept for 100 ms.
 #[test]
 #[ignore = "needs the supervisor's rights"]
 fn lags_let_a_sleeping_process_overtake_a_busy_one() {
-    let tests = "[ -e /tmp/late ] && : >/tmp/seen; ".repeat(200);
+    let tests = "[ -e /tmp/late ] && : >/tmp/seen; ".repeat(2_000);
     let script = format!("({tests}) & sleep 0.1; : >/tmp/late; wait; ! [ -e /tmp/seen ]");
     Place::new().expect(1, &format!("sim exec --seeds 0..200 --max-failures 1 -- sh -c '{script}'"), "with code 1");
 }
