@@ -87,8 +87,7 @@ impl Facts<'_> {
         for (index, columns, unique) in keys(&scan.table).take_while(|_| self.budget.allows(0)) {
             let only = self.planner.index_only_scan && index.is_some_and(|index| is_covered(scan, index));
             for Ranges { ranges, implied } in ranges::of_key(scan, &columns, &for_key(scan, &columns, &conditions)) {
-                let single = unique
-                    && matches!(&ranges[..], [range] if range.prefix.len() == columns.len() && !range.finds_nulls());
+                let single = unique && is_whole_key(&ranges, &columns);
                 ways.push(Way { access: Access { index, ranges, only }, implied, single });
             }
         }
@@ -104,6 +103,11 @@ impl Facts<'_> {
         };
         self.rows(&scan.table) * scan.access.ranges.iter().map(share).sum::<f64>().min(1.0)
     }
+}
+
+/// Whether the ranges are one value for each column of a key. A table without a primary key has no such key.
+pub(super) fn is_whole_key(ranges: &[KeyRange], columns: &[usize]) -> bool {
+    !columns.is_empty() && matches!(ranges, [range] if range.prefix.len() == columns.len() && !range.finds_nulls())
 }
 
 /// The conditions of a planned scan over the columns of its table, including those that its access path has replaced.

@@ -5,7 +5,9 @@
 //!
 //! A UNION ALL has no index either, but its branches may. So a join with one can become a join with each branch.
 
+use super::access::is_whole_key;
 use super::conjuncts::{all, connected, is_repeatable, operands, parts};
+use super::estimate::way;
 use super::facts::Facts;
 use super::fallible::{can_fail, plan_can_fail};
 use crate::algebra::{
@@ -25,7 +27,9 @@ impl Facts<'_> {
         if single.access.ranges.is_empty() {
             return Node::Nothing { width: single.columns.len() };
         }
-        if unplanned.access != Access::all() || unplanned.filter.is_none() || self.looked_at(&single) <= FEW_ROWS {
+        // A plan that reads the statistics depends on them, in each commit. A lookup of one row has no need of that.
+        let is_final = unplanned.access != Access::all() || unplanned.filter.is_none() || has_one_row(&single);
+        if is_final || self.looked_at(&single) <= FEW_ROWS {
             return Node::Scan(Box::new(single));
         }
         let conditions = parts(unplanned.filter.clone());
@@ -102,6 +106,11 @@ impl Facts<'_> {
         };
         (0..list.len()).map(part).collect::<Option<Vec<_>>>()?.into_iter().reduce(concatenated)
     }
+}
+
+fn has_one_row(scan: &Scan) -> bool {
+    let (columns, unique) = way(scan);
+    unique && is_whole_key(&scan.access.ranges, &columns)
 }
 
 fn branches(node: &Node) -> Option<[&Node; 2]> {
