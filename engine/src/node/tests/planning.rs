@@ -152,7 +152,8 @@ fn a_large_expression_counts_for_each_row() {
     clients.execute(0, "CREATE TABLE t AS SELECT i AS a, -i AS b FROM generate_series(1, 900) AS i", 1, false).unwrap();
     for (number, sql) in (2..).step_by(2).zip([
         format!("SELECT a FROM t WHERE (a, b) IN ({})", list(900, ",", |n| format!("({n}, {n})"))),
-        format!("SELECT a FROM t WHERE b IN ({})", list(900, ",", |n| n.to_string())),
+        // The column keeps the list from being hashed.
+        format!("SELECT a FROM t WHERE b IN (a, {})", list(900, ",", |n| n.to_string())),
         format!("SELECT 1 FROM t GROUP BY {}", list(500, ",", |_| "a".into())),
         format!("SELECT CASE b {} END FROM t", list(900, " ", |n| format!("WHEN {n} THEN 1"))),
     ]) {
