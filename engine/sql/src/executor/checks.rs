@@ -124,7 +124,17 @@ fn interpreted(expr: &Expr, row: Tuple<'_>, env: Env<'_>) -> Option<Value> {
         return None;
     }
     let ctx = Context::without_data(env.ctx.all_params());
-    Env::new(&ctx, env.outer).evaluate(expr, row).ok()
+    // A cast that needs the session fails in this context, and an attempt would turn that failure into TRUE.
+    let mut expr = expr.clone();
+    remove_attempts(&mut expr);
+    Env::new(&ctx, env.outer).evaluate(&expr, row).ok()
+}
+
+fn remove_attempts(expr: &mut Expr) {
+    while expr.is_attempt() {
+        *expr = expr.without_attempt().clone();
+    }
+    expr.for_each_operand_mut(&mut remove_attempts);
 }
 
 /// `value` is what bytecode has computed for a row.
