@@ -178,6 +178,16 @@ macro_rules! any_storage {
                 }
             }
 
+            fn copy_last(&self, keys: &Packed) -> Option<crate::Copies> {
+                let copies = match self {
+                    $(Self::$Engine(store) => store.copy_last(keys),)*
+                };
+                if let (Some(model), Some(copies)) = (self.model(), &copies) {
+                    model.check_copies(keys, copies);
+                }
+                copies
+            }
+
             fn compact_step(&mut self) -> Result<bool, Error> {
                 match self {
                     $(Self::$Engine(store) => store.compact_step(),)*

@@ -18,6 +18,7 @@ mod checks;
 #[doc(hidden)]
 pub mod closed;
 mod compression;
+mod copies;
 mod cost;
 pub mod encoding;
 mod groups;
@@ -39,6 +40,8 @@ pub use bitcask::{BitCask, BitCaskOptions};
 pub use block::Block;
 pub use btree::{BTree, BTreeOptions, HashUse, HeapUse, Level, PoolUse, Replacement, Survey};
 pub use compression::Compression;
+#[doc(hidden)]
+pub use copies::Copies;
 pub use cost::Cost;
 pub use groups::GROUP_END;
 pub use lsm::{Compaction, Lsm, LsmLevel, LsmOptions, LsmUse};
@@ -102,6 +105,11 @@ pub trait Storage {
     }
     /// The last pair up to each key. `None` if the store would have to read its disk for that.
     fn lend_last(&self, _keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
+        None
+    }
+    /// Like [`Storage::lend_last`], for a store that has some of its pairs in memory. `None` if single lookups are as fast.
+    #[doc(hidden)]
+    fn copy_last(&self, _keys: &Packed) -> Option<Copies> {
         None
     }
     /// Finds the first pair from `key` on, or with `reverse` the last one up to it. Returns a block that the caller owns,

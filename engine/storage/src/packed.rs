@@ -25,11 +25,13 @@ impl Packed {
         self.ends.len()
     }
 
+    #[inline]
     fn start(&self, number: usize) -> usize {
         number.checked_sub(1).map_or(0, |before| self.ends[before])
     }
 
     #[doc(hidden)]
+    #[inline]
     pub fn get(&self, number: usize) -> &[u8] {
         &self.bytes[self.start(number)..self.ends[number]]
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! BTree    batches, lookups, scans
-//!   search, reader                  how keys are found, by several threads at once
+//!   search, pooled, reader          how keys are found, by several threads at once
 //!   tree, balance, chain, meta      what the pages mean: nodes, long pairs, free pages
 //!     value, heap, wide             where wide values are, and how they are compressed
 //!     bulk                          how large batches load and free whole leaves
@@ -47,6 +47,7 @@ mod page;
 mod pages;
 mod patch;
 mod pool;
+mod pooled;
 mod probation;
 mod ranges;
 mod read_ahead;
@@ -81,14 +82,15 @@ use self::node::Cell;
 use self::page::Page;
 use self::pages::{MIN_POOL, Pages, SPACE_PER_BYTE};
 use self::pool::{Access, Pool};
+use self::pooled::Pooled;
 use self::reader::Reader;
 use self::scan::Scan;
 use self::search::{Cut, Search as _};
 use self::value::Placement;
 use super::bitcask::check_size;
 use super::{
-    Batch, Block, Checkpoint, Compression, Cost, Engine, Entry, Error, Flushing, KeyRange, Pair, Progress, Status,
-    Storage,
+    Batch, Block, Checkpoint, Compression, Copies, Cost, Engine, Entry, Error, Flushing, KeyRange, Packed, Pair,
+    Progress, Status, Storage,
 };
 use crate::checks::{Model, assert_path_synced};
 use crate::closed::{self, REMEDY};
@@ -270,6 +272,20 @@ impl<D: Disk> BTree<D> {
         let mut reader = Reader::new(&self.pages, &self.file, access);
         let result = read(&mut reader);
         if result.is_ok() || reader.pages().is_watched { result } else { self.note(reader.pages(), result) }
+    }
+
+    /// Runs a search for which no other reader waits. `None` if it gives up, or cannot run.
+    fn pooled<T>(&self, access: Access, search: impl FnOnce(&mut Pooled<'_>) -> Option<T>) -> Option<T> {
+        let pages = self.pages.read();
+        if pages.is_watched || self.health.check().is_err() { None } else { Pooled::run(&pages.pool, access, search) }
+    }
+
+    /// See [`Search::seek`](search::Search::seek).
+    fn seek(&self, access: Access, cut: Cut<'_>, reverse: bool) -> Result<Option<(Page, usize)>, Error> {
+        match self.pooled(access, |pooled| pooled.seek(cut, reverse)) {
+            None => self.read(access, |pages| pages.seek(cut, reverse)),
+            found => Ok(found),
+        }
     }
 
     /// Runs what needs all of [`Pages`]. Other threads wait until it is done.
@@ -461,7 +477,12 @@ fn status<D: Disk>(pages: &mut Pages<D>) -> Result<Status, Error> {
 
 impl<D: Disk> Storage for BTree<D> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.read(Access::Lookup, |pages| pages.get(key))
+        match self.pooled(Access::Lookup, |pooled| pooled.seek(Cut::After(key), true)) {
+            Some((leaf, position)) if leaf.is_whole(position) => {
+                Ok(Some(leaf.cell(position)).filter(|cell| cell.has_key(key)).map(|cell| cell.value.to_vec()))
+            }
+            _ => self.read(Access::Lookup, |pages| pages.get(key)),
+        }
     }
 
     fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
@@ -473,15 +494,25 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
-        self.read(Access::Lookup, |pages| {
-            let Some((leaf, position)) = pages.seek(Cut::After(key), true)? else { return Ok(None) };
-            Ok(Some(Entry { key: pages.key(&leaf.cell(position))?.into(), value: None }))
-        })
+        let Some((leaf, position)) = self.seek(Access::Lookup, Cut::After(key), true)? else { return Ok(None) };
+        Ok(Some(Entry { key: self.key(&leaf.cell(position), Access::Lookup)?.into(), value: None }))
+    }
+
+    fn copy_last(&self, keys: &Packed) -> Option<Copies> {
+        let (mut copies, group) = (Copies::with_capacity(keys.len()), pooled::GROUP.get());
+        // A reader that has missed a page can add it between two groups.
+        for first in (0..keys.len()).step_by(group) {
+            self.pooled(Access::Lookup, |pooled| {
+                pooled.copy_last(keys, first..keys.len().min(first + group), &mut copies);
+                Some(())
+            })?;
+        }
+        Some(copies)
     }
 
     fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
         let cut = if reverse { Cut::After(key) } else { Cut::Before(key) };
-        let Some((leaf, position)) = self.read(Access::Scan, |pages| pages.seek(cut, reverse))? else {
+        let Some((leaf, position)) = self.seek(Access::Scan, cut, reverse)? else {
             return Ok(None);
         };
         if wide::is_ahead(&leaf, position, reverse) {
@@ -491,7 +522,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn find_range(&self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
-        let Some((leaf, position)) = self.read(Access::Scan, |pages| pages.seek(Cut::Before(first), false))? else {
+        let Some((leaf, position)) = self.seek(Access::Scan, Cut::Before(first), false)? else {
             return Ok(None);
         };
         let end = ranges::end_in(&leaf, last).max(position + 1);
@@ -515,7 +546,7 @@ impl<D: Disk> Storage for BTree<D> {
     }
 
     fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
-        let found = self.read(Access::Lookup, |pages| pages.seek(Cut::After(key), true))?;
+        let found = self.seek(Access::Lookup, Cut::After(key), true)?;
         found.map(|(leaf, position)| self.block(&leaf, position, Access::Lookup)).transpose()
     }
 

@@ -230,6 +230,12 @@ impl Page {
         &self.bytes()[self.size() - self.field(PREFIX)..]
     }
 
+    /// Reads what each search needs first: the header, the first slots and the prefix.
+    #[inline]
+    pub fn byte_of_each_end(&self) -> u8 {
+        self.bytes()[LEVEL] | self.bytes()[LEVEL + 64] | self.bytes()[self.size() - 1]
+    }
+
     /// The position of the first cell that has a key.
     #[inline]
     pub fn first_key(&self) -> usize {
@@ -411,6 +417,55 @@ impl Page {
         }
         self.remove(position);
         self.insert(position, cell)
+    }
+}
+
+/// A binary search for the last pair of a leaf up to a key, one step at a time.
+pub(super) struct Bisection<'a> {
+    leaf: &'a Page,
+    /// The key without the prefix of the leaf.
+    rest: &'a [u8],
+    /// The keys before these are not greater than the key, and those behind are.
+    open: Range<usize>,
+}
+
+impl<'a> Bisection<'a> {
+    /// `None` for a key that is too long to compare.
+    #[inline]
+    pub fn new(leaf: &'a Page, key: &'a [u8]) -> Option<Self> {
+        let (rest, open) = match key.strip_prefix(leaf.prefix()) {
+            Some(rest) => (rest, 0..leaf.count()),
+            None if key < leaf.prefix() => (key, 0..0),
+            None => (key, leaf.count()..leaf.count()),
+        };
+        (key.len() < stored(leaf.size())).then_some(Self { leaf, rest, open })
+    }
+
+    #[inline]
+    pub fn is_done(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// A byte of the cell that the next step compares.
+    #[inline]
+    pub fn next_byte(&self) -> u8 {
+        if self.is_done() { 0 } else { self.leaf.cell_bytes(usize::midpoint(self.open.start, self.open.end))[CELL - 1] }
+    }
+
+    #[inline]
+    pub fn step(&mut self) {
+        if !self.is_done() {
+            let Range { start, end } = self.open;
+            let middle = usize::midpoint(start, end);
+            let is_behind = compare(suffix(self.leaf.cell_bytes(middle)), self.rest).is_gt();
+            self.open = std::hint::select_unpredictable(is_behind, start..middle, middle + 1..end);
+        }
+    }
+
+    /// The result after the last step. `None` if all keys of the leaf are greater.
+    #[inline]
+    pub fn found(&self) -> Option<Cell<'a>> {
+        Some(self.leaf.cell(self.open.start.checked_sub(1)?))
     }
 }
 

@@ -2,13 +2,19 @@
 //!
 //! No page is pinned. Whoever uses a page has a clone, which shares its memory and stays as it is. So every page can leave
 //! the pool at any time, and no pin can be forgotten.
+//!
+//! Readers that [share](super::pooled) the pool cannot tell the policy of a use. They mark the frame instead, and list the page if it
+//! had no mark. The policy gets that list before a page comes or goes, much as in Ding et al., "BP-Wrapper" (ICDE 2009). So readers
+//! write to no frame while the pool keeps its pages.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering::Relaxed};
 
 use super::page::{Kind, Lsn, Page, PageMap, PageNo};
 use super::probation::Probation;
 use super::replacement::{Policy, Replacement};
 use super::resident::Resident;
+use engine_base::latch::Latch;
 
 /// Why a page is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +47,8 @@ struct Frame {
     /// The first record whose change the data file lacks.
     dirty: Option<Lsn>,
     place: Place,
+    /// A bit for each kind of [`Access`] with which the page is in [`Pool::shared_uses`].
+    marks: AtomicU8,
 }
 
 /// The counters of [`super::PoolUse`].
@@ -61,6 +69,10 @@ pub(super) struct Pool {
     probation: Probation,
     /// How many pages have come into the pool.
     admitted: u64,
+    /// The uses that the policy has yet to learn.
+    shared_uses: Latch<Vec<(PageNo, Access)>>,
+    /// The hits that `traffic` lacks.
+    shared_hits: AtomicU64,
     pub traffic: Traffic,
     pub resident: Resident,
 }
@@ -73,6 +85,8 @@ impl Pool {
             policy: replacement.policy(capacity),
             probation: Probation::new(capacity),
             admitted: 0,
+            shared_uses: Latch::default(),
+            shared_hits: AtomicU64::new(0),
             traffic: Traffic::default(),
             resident: Resident::default(),
         }
@@ -100,6 +114,32 @@ impl Pool {
         Some(&frame.page)
     }
 
+    /// Like [`Pool::get`], for one of several readers.
+    #[inline]
+    pub fn share(&self, number: PageNo, access: Access) -> Option<&Page> {
+        let (frame, mark) = (self.frames.get(&number)?, 1 << access as u8);
+        if frame.marks.load(Relaxed) & mark == 0 && frame.marks.fetch_or(mark, Relaxed) & mark == 0 {
+            self.shared_uses.write().push((number, access));
+        }
+        Some(&frame.page)
+    }
+
+    pub fn count_shared_hits(&self, hits: u64) {
+        self.shared_hits.fetch_add(hits, Relaxed);
+    }
+
+    pub fn hits(&self) -> u64 {
+        self.traffic.hits + self.shared_hits.load(Relaxed)
+    }
+
+    fn learn_shared_uses(&mut self) {
+        for (number, access) in self.shared_uses.get_mut().expect("a push does not panic").drain(..) {
+            let frame = self.frames.get_mut(&number).expect("no page leaves the pool while it is listed");
+            *frame.marks.get_mut() = 0;
+            frame.touch(number, access, &mut *self.policy, &mut self.probation);
+        }
+    }
+
     pub fn dirty_len(&self) -> usize {
         self.dirty.len()
     }
@@ -115,13 +155,14 @@ impl Pool {
 
     /// Adds a page that is not in the pool.
     pub fn insert(&mut self, number: PageNo, page: Page, access: Access) {
+        self.learn_shared_uses();
         let place = if access == Access::Scan && self.probation.admit(number) {
             Place::Probation
         } else {
             self.policy.admit(number);
             Place::Policy
         };
-        let old = self.frames.insert(number, Frame { page, dirty: None, place });
+        let old = self.frames.insert(number, Frame { page, dirty: None, place, marks: AtomicU8::new(0) });
         assert!(old.is_none(), "page {number} is in the pool twice");
         self.admitted += 1;
     }
@@ -161,12 +202,14 @@ impl Pool {
 
     /// The page to replace next. `None` if all pages are leaving already.
     pub fn victim(&mut self) -> Option<PageNo> {
+        self.learn_shared_uses();
         let passed = self.probation.oldest();
         if self.probation.is_full() { passed } else { self.policy.victim().or(passed) }
     }
 
     /// The next victims of the policy, if no page is used meanwhile. Pages on probation are clean, and are left out.
     pub fn next_victims(&mut self, count: usize) -> Vec<PageNo> {
+        self.learn_shared_uses();
         self.policy.next_victims(count)
     }
 
@@ -199,7 +242,8 @@ impl Pool {
 
     /// Removes a page, which must be clean.
     pub fn remove(&mut self, number: PageNo) -> Page {
-        let Frame { page, dirty, place } = self.frames.remove(&number).expect("a page leaves the pool once");
+        self.learn_shared_uses();
+        let Frame { page, dirty, place, .. } = self.frames.remove(&number).expect("a page leaves the pool once");
         assert!(dirty.is_none(), "page {number} leaves the pool before it is written");
         match place {
             Place::Policy => self.policy.remove(number),

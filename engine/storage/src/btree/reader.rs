@@ -1,6 +1,7 @@
 //! Reads pages for one of several threads, which never holds the latch of the store while it waits for the disk.
 //!
-//! A reader keeps the latch while it finds its pages in the pool, so a lookup in memory takes it once. At a miss it lets go:
+//! It takes over where a [search that shares the latch](super::pooled) gives up. It has the latch for itself while it finds its
+//! pages in the pool. At a miss it lets go:
 //!
 //! ```text
 //! reader A   [root, branch, miss 7]  read 7, check it . . . . . . . . . . .  [7 is there]  search the leaf

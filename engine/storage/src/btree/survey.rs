@@ -66,8 +66,8 @@ pub struct PoolUse {
 
 impl PoolUse {
     pub(super) fn of<D: Disk>(Pages { pool, capacity, .. }: &Pages<D>) -> Self {
-        let Traffic { hits, misses, reads, writes, eviction_writes } = pool.traffic;
-        let (pages, dirty) = (pool.len(), pool.dirty_len());
+        let Traffic { misses, reads, writes, eviction_writes, .. } = pool.traffic;
+        let (pages, dirty, hits) = (pool.len(), pool.dirty_len(), pool.hits());
         Self { capacity: *capacity, pages, dirty, hits, misses, reads, writes, eviction_writes }
     }
 }

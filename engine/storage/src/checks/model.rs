@@ -103,6 +103,16 @@ impl Model {
         }
     }
 
+    /// The answer of [`Storage::copy_last`](crate::Storage::copy_last).
+    pub fn check_copies(&self, keys: &crate::Packed, copies: &crate::Copies) {
+        for (number, key) in keys.iter().enumerate() {
+            if let Some((found, value)) = copies.get(number) {
+                self.check_first(Unbounded, Included(key), true, Some(found));
+                self.check_value(found, Some(value));
+            }
+        }
+    }
+
     /// The answer of [`Storage::find_equal`](crate::Storage::find_equal).
     pub fn check_group(&self, prefix: &[u8], block: &Block) {
         let keys = self.live.range::<[u8], _>((Included(prefix), Unbounded)).map(|(key, _)| key);

@@ -2,7 +2,7 @@
 
 use std::ops::{Bound, RangeBounds as _};
 
-use engine::storage::{Block, Entry, Error, Pair, Storage, VERSION_BYTES};
+use engine::storage::{Block, Entry, Error, Packed, Pair, Storage, VERSION_BYTES};
 
 use super::Operation;
 use super::model::Model;
@@ -57,7 +57,9 @@ pub(super) fn answer(store: &impl Storage, model: &Model, operation: &Operation)
         }
         Operation::Find { key, reverse } => vec![find(store, model, key, reverse)?],
         Operation::FindLast { key } => find_last(store, model, key)?.into(),
-        Operation::FindRange { first, last } => vec![find_range(store, model, first, last)?],
+        Operation::FindRange { first, last } => {
+            vec![find_range(store, model, first, last)?, copy_last(store, model, [first, last])]
+        }
         Operation::Scan { from, to, reverse } => vec![scan(store, model, from, to, reverse)?],
         Operation::ScanBothEnds { from, to, turns } => scan_both_ends(store, model, (from, to), turns)?.into(),
         _ => Vec::new(),
@@ -153,6 +155,23 @@ fn find_last(store: &impl Storage, model: &Model, key: u16) -> Result<[Answers; 
     let of_entry = store.last_up_to(&wanted)?.map(|entry| pair_of(store, entry)).transpose()?;
     let expected = Vec::from_iter(model.present().range(..=key).next_back().map(|entry| model.pair(entry)));
     Ok([of_block, of_entry].map(|found| Answers { found: Vec::from_iter(found), expected: expected.clone() }))
+}
+
+/// Looks up two keys and their neighbours together. The store may leave out any of them.
+fn copy_last(store: &impl Storage, model: &Model, near: [u16; 2]) -> Answers {
+    let keys: Vec<u16> = near.into_iter().flat_map(|key| [0, 7, 1].map(|step| key.saturating_sub(step))).collect();
+    let mut wanted = Packed::default();
+    for &key in &keys {
+        wanted.push_with(|bytes| bytes.extend(model.key(key)));
+    }
+    let (copies, mut answers) = (store.copy_last(&wanted), Answers { found: Vec::new(), expected: Vec::new() });
+    for (number, &key) in keys.iter().enumerate() {
+        if let Some((found, value)) = copies.as_ref().and_then(|copies| copies.get(number)) {
+            answers.found.push((found.to_vec(), value.to_vec()));
+            answers.expected.extend(model.present().range(..=key).next_back().map(|entry| model.pair(entry)));
+        }
+    }
+    answers
 }
 
 fn scan_both_ends(
