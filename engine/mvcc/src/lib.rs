@@ -203,8 +203,8 @@ pub trait Transaction {
     fn claims(&self) -> Option<RefMut<'_, Claims>> {
         None
     }
-    /// Passes the pairs of the keys that are there to `take`, which must not use the transaction. Cheaper than as many
-    /// single reads.
+    /// Passes the pairs of the keys that are there to `take`, in the order of the list. `take` must not use the transaction.
+    /// Cheaper than as many single reads.
     fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
         read_each(self, keys, read, take)
     }

@@ -6,7 +6,7 @@
 //! block.
 
 use std::borrow::Cow;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -121,9 +121,17 @@ impl<'a, S: Storage> Reader<'a, S> {
         Ok(is_there.then_some((block, position)))
     }
 
+    /// The store, if values can be borrowed from it. In one on a disk, that would search for the version and again for its value.
+    fn lender(self) -> Option<&'a Store<S>> {
+        match self.store {
+            Source::Still(store) if store.storage().is_volatile() => Some(store),
+            _ => None,
+        }
+    }
+
     /// Reads a key. Borrows a value that is in memory, if nobody can change it meanwhile.
     pub fn get(self, key: &[u8]) -> Result<Option<Cow<'a, [u8]>>, Error> {
-        if let Source::Still(store) = self.store {
+        if let Some(store) = self.lender() {
             return store.snapshot_read(key, self.at);
         }
         let mut value = Vec::new();
@@ -132,7 +140,7 @@ impl<'a, S: Storage> Reader<'a, S> {
 
     /// Replaces `value` with the value of a key. Returns false if the key is not there.
     pub fn get_to(self, value: &mut Vec<u8>, key: &[u8]) -> Result<bool, Error> {
-        if let Source::Still(store) = self.store {
+        if let Some(store) = self.lender() {
             let found = store.snapshot_read(key, self.at)?;
             value.clear();
             value.extend_from_slice(found.as_deref().unwrap_or_default());
@@ -149,21 +157,38 @@ impl<'a, S: Storage> Reader<'a, S> {
         Ok(found.is_some())
     }
 
-    /// Reads many keys under one lock. Returns false, and reads nothing, if the store is not in memory, or has parts of commits
-    /// that the snapshot does not see.
-    pub fn lend_all(self, keys: &Packed, take: TakePair<'_>) -> Result<bool, Error> {
-        let mut wanted = Packed::with_capacity(keys.iter().len());
+    /// Reads many keys, in their order. Those that the store has in memory take one lock together, unless the store has parts of
+    /// commits that the snapshot does not see.
+    pub fn get_all(self, keys: &Packed, take: TakePair<'_>) -> Result<(), Error> {
+        let mut wanted = Packed::with_capacity(keys.len());
         keys.iter().for_each(|key| wanted.push_with(|bytes| layout::version_into(bytes, key, self.at)));
-        self.look(|store| {
-            let is_plain = store.hidden_parts(self.at).is_none();
-            let Some(found) = store.storage().lend_last(&wanted).filter(|_| is_plain) else { return Ok(false) };
-            for (number, ((key, wanted), found)) in keys.iter().zip(wanted.iter()).zip(found).enumerate() {
-                if let Some((_, value)) = found.filter(|(found, _)| layout::is_value_for(found, wanted)) {
+        let is_value = |number: usize, found: &[u8]| layout::is_value_for(found, wanted.get(number));
+        let rest = self.look(|store| {
+            if store.hidden_parts(self.at).is_some() {
+                return Ok(ControlFlow::Continue(None));
+            }
+            let Some(found) = store.storage().lend_last(&wanted) else {
+                return Ok(ControlFlow::Continue(store.storage().copy_last(&wanted)));
+            };
+            for (number, (key, found)) in keys.iter().zip(found).enumerate() {
+                if let Some((_, value)) = found.filter(|(found, _)| is_value(number, found)) {
                     take(number, (key, value));
                 }
             }
-            Ok(true)
-        })
+            Ok(ControlFlow::Break(()))
+        })?;
+        let ControlFlow::Continue(copies) = rest else { return Ok(()) };
+        let mut buffer = Vec::new();
+        for (number, key) in keys.iter().enumerate() {
+            let value = match copies.as_ref().and_then(|copies| copies.get(number)) {
+                Some((found, value)) => is_value(number, found).then_some(value),
+                None => self.get_to(&mut buffer, key)?.then_some(&buffer[..]),
+            };
+            if let Some(value) = value {
+                take(number, (key, value));
+            }
+        }
+        Ok(())
     }
 
     /// A transaction's last spilled write to a key, up to a savepoint.

@@ -146,9 +146,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         if let Some(check) = self.read_check() {
             return check.read_all(keys, read, take);
         }
-        if self.txn.has_writes() || self.txn.validates(read) || !self.reader.lend_all(keys, take)? {
+        if keys.len() < 2 || self.txn.has_writes() || self.txn.validates(read) {
             return read_each(self, keys, read, take);
         }
+        self.reader.get_all(keys, take)?;
         (0..keys.len()).for_each(|number| self.txn.record_unlocked(Some(keys.get(number)), read));
         Ok(())
     }

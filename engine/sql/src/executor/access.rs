@@ -9,7 +9,7 @@ use crate::error::{Failure, SqlState};
 use crate::schema::keys::{self, KeyColumn};
 use crate::schema::{Index, Table};
 use crate::types::Value;
-use engine_storage::KeyRange;
+use engine_storage::{KeyRange, encoding};
 
 /// Storage keys that a scan reads.
 #[derive(Debug)]
@@ -19,20 +19,32 @@ pub(super) enum Place {
     Range(KeyRange),
 }
 
+impl Place {
+    pub fn key(&self) -> Option<&[u8]> {
+        if let Self::Key(key) = self { Some(key) } else { None }
+    }
+}
+
 /// An access path to a table's rows, resolved against the schema.
 pub(super) struct Way<'a> {
     pub table: &'a Table,
     pub index: Option<&'a Index>,
+    pub columns: Vec<KeyColumn>,
+    /// What all its storage keys begin with.
+    prefix: Vec<u8>,
 }
 
 impl<'a> Way<'a> {
     pub fn new(table: &'a Table, index: Option<usize>) -> Self {
         let index = index.map(|index| &table.indexes[index]);
-        Self { table, index }
+        Self { table, index, columns: table.key_columns(index), prefix: table.prefix(index) }
     }
 
-    pub fn columns(&self) -> Vec<KeyColumn> {
-        self.table.key_columns(self.index)
+    /// What follows the prefix in a storage key that was read from one of its places.
+    #[inline]
+    pub fn values_in<'k>(&self, key: &'k [u8]) -> Result<&'k [u8], encoding::Error> {
+        key.get(self.prefix.len()..)
+            .ok_or_else(|| encoding::Error::Key(format!("{key:02x?} is too short for its table")))
     }
 
     /// The places to read for some ranges: disjoint, in ascending order of their keys.
@@ -45,7 +57,7 @@ impl<'a> Way<'a> {
         }
         let mut places = Vec::with_capacity(ranges.len());
         let mut equal = Vec::new();
-        let (columns, prefix) = (self.columns(), &self.table.prefix(self.index));
+        let Self { columns, prefix, .. } = self;
         for range in ranges {
             equal.clear();
             let (low, high) = match env.ahead(|| values(range, env, &mut equal)) {
@@ -66,8 +78,8 @@ impl<'a> Way<'a> {
                     return;
                 }
                 if unique && !columns.is_empty() && equal.len() == columns.len() {
-                    places.extend(keys::point(prefix, &columns, equal).map(Place::Key));
-                } else if let Some(range) = keys::bounded_with_nulls(prefix.clone(), &columns, equal, &low, &high) {
+                    places.extend(keys::point(prefix, columns, equal).map(Place::Key));
+                } else if let Some(range) = keys::bounded_with_nulls(prefix.clone(), columns, equal, &low, &high) {
                     places.push(Place::Range(match (self.index, &low, &high) {
                         (Some(index), Bound::Unbounded, Bound::Unbounded) => {
                             self.table.hashed_range(index, equal.len(), range)
@@ -139,7 +151,12 @@ fn span(place: &Place) -> Span {
 }
 
 /// Sorts the places and merges those that overlap, so no row comes twice.
-fn disjoint(places: Vec<Place>) -> Vec<Place> {
+fn disjoint(mut places: Vec<Place>) -> Vec<Place> {
+    if places.iter().all(|place| place.key().is_some()) {
+        places.sort_unstable_by(|a, b| a.key().cmp(&b.key()));
+        places.dedup_by(|a, b| a.key() == b.key());
+        return places;
+    }
     let mut spans: Vec<(Span, Place)> = places.into_iter().map(|place| (span(&place), place)).collect();
     spans.retain(|((start, end), _)| end.as_ref().is_none_or(|end| start < end));
     spans.sort_by(|(a, _), (b, _)| a.0.cmp(&b.0));

@@ -1,12 +1,13 @@
 //! Table scans through the primary key or an index.
 
 mod long;
+mod lookups;
 
-use std::borrow::Cow;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 
 use self::long::Buffer;
+use self::lookups::Lookups;
 use super::access::{Place, Way};
 use super::batch::{Batch, WANTED};
 use super::evaluate::{Env, Tuple};
@@ -52,6 +53,7 @@ pub(super) struct Scan<'a> {
     /// After so many of them, the scan becomes a [`long`] one.
     long_from: usize,
     buffer: Option<Box<Buffer<'a>>>,
+    lookups: Lookups,
     counter: ScanCounter<'a>,
 }
 
@@ -101,6 +103,7 @@ impl<'a> Scan<'a> {
             looked: 0,
             long_from: ctx.compiles_from(),
             buffer: None,
+            lookups: Lookups::default(),
             counter: ScanCounter::new(ctx, scan),
         })
     }
@@ -115,18 +118,13 @@ impl<'a> Scan<'a> {
         self.cursor.is_some() || self.buffer.as_ref().is_some_and(|buffer| buffer.has_rows())
     }
 
-    /// Decodes a key-value pair of the access path, and appends the row unless the filter rejects it.
+    /// Decodes a stored row, or the entry of an index-only scan. Appends the row unless the filter rejects it.
     #[inline]
     fn add(&self, key: &[u8], value: &[u8], batch: &mut Batch, env: Env<'_>) -> Result<(), Failure> {
         let table = self.way.table;
         let row = batch.spare();
         let passes = match (&self.source, self.way.index) {
-            // Through the primary key, the pair is the row itself.
-            (Source::Row(stored), None) => self.decode(stored, value, || table.parse_row_key(key), row, env)?,
-            (Source::Row(stored), Some(index)) => {
-                let (row_key, value) = self.look_up(index, (key, value))?;
-                self.decode(stored, &value, || Ok(row_key), row, env)?
-            }
+            (Source::Row(stored), _) => self.decode(stored, value, || table.parse_row_key(key), row, env)?,
             (Source::Keys { values, row: by_key }, Some(index)) => {
                 self.decode_entry(index, values, by_key, (key, value), row)?;
                 self.passes(row, env)?
@@ -137,16 +135,6 @@ impl<'a> Scan<'a> {
             batch.keep();
         }
         Ok(())
-    }
-
-    /// The key and the stored row that an index entry leads to.
-    fn look_up(&self, index: &Index, (key, value): Lent<'_>) -> Result<(RowKey, Cow<'a, [u8]>), Failure> {
-        let row_key = self.way.table.index_row_key(index, key, value)?;
-        let Some(row) = self.txn.read(&self.way.table.row_key(&row_key), self.ctx.read())? else {
-            let message = format!("index {:?} has an entry for a row that is not there", index.name);
-            return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
-        };
-        Ok((row_key, row))
     }
 
     #[inline]
@@ -192,7 +180,7 @@ impl<'a> Scan<'a> {
         (key, value): Lent<'_>,
         row: &mut [Value],
     ) -> Result<(), Failure> {
-        let mut rest = self.way.table.index_values(index, key)?;
+        let mut rest = self.way.values_in(key)?;
         for (descending, slot) in values {
             match slot {
                 Some(slot) => row[*slot] = keys::decode(&mut rest, *descending)?,
@@ -215,6 +203,9 @@ impl<'a> Scan<'a> {
 
     /// Reads on in the current range until the batch has `size` rows, but for no more than a batch of stored rows.
     fn read_on(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<(), Failure> {
+        if let (Source::Row(_), Some(index)) = (&self.source, self.way.index) {
+            return self.read_through(index, size - batch.len(), |scan, (key, row)| scan.add(key, row, batch, env));
+        }
         self.read_while(move |scan, (key, value)| scan.add(key, value, batch, env).map(|()| batch.len() < size))
     }
 
@@ -244,22 +235,15 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Moves to the next place: opens a cursor for a range, or reads a single key at once. Returns false after the last
+    /// Moves to the next place: opens a cursor for a range, or reads single keys at once. Returns false after the last
     /// place.
-    fn advance(&mut self, batch: &mut Batch, env: Env<'_>) -> Result<bool, Failure> {
-        let Some(place) = self.places.as_mut().and_then(Vec::pop) else { return Ok(false) };
-        match place {
-            Place::Key(key) => {
-                self.ctx.step(1)?;
-                if let Some(value) = self.txn.read(&key, self.ctx.read())? {
-                    self.counter.read += 1;
-                    self.add(&key, &value, batch, env)?;
-                }
-            }
-            Place::Range(range) => {
-                self.cursor = Some(self.txn.cursor(range, self.plan.reverse, self.ctx.read())?);
-            }
+    fn advance(&mut self, batch: &mut Batch, size: usize, env: Env<'_>) -> Result<bool, Failure> {
+        if let Some([.., Place::Key(_)]) = self.places.as_deref() {
+            self.read_listed(size - batch.len(), |scan, (key, value)| scan.add(key, value, batch, env))?;
+            return Ok(true);
         }
+        let Some(Place::Range(range)) = self.places.as_mut().and_then(Vec::pop) else { return Ok(false) };
+        self.cursor = Some(self.txn.cursor(range, self.plan.reverse, self.ctx.read())?);
         Ok(true)
     }
 }
@@ -310,7 +294,7 @@ impl Stored {
 impl Source {
     fn keys(way: &Way<'_>, columns: &[usize]) -> Result<Self, Failure> {
         let slot = |column: usize| columns.iter().position(|&wanted| wanted == column);
-        let by = way.columns();
+        let by = &way.columns;
         let values: Vec<_> = by.iter().map(|by| (by.descending, slot(by.column))).collect();
         // Columns of the row's key that the index has too are read from the indexed values.
         let in_index = |column: usize| by.iter().any(|by| by.column == column);
@@ -395,7 +379,10 @@ impl Operator for Scan<'_> {
         }
         let size = self.size.min(want);
         let mut batch = Batch::with_capacity(self.plan.columns.len(), size);
-        while batch.len() < size && (self.is_within_range() || self.advance(&mut batch, env)?) {
+        while batch.len() < size && (self.is_within_range() || self.advance(&mut batch, size, env)?) {
+            if !self.is_within_range() {
+                continue;
+            }
             if self.looked >= self.long_from {
                 self.become_long();
             }

@@ -194,11 +194,21 @@ impl Table {
 
     /// The key of the row that an index entry refers to.
     pub fn index_row_key(&self, index: &Index, key: &[u8], value: &[u8]) -> Result<RowKey, Error> {
-        let mut rest = self.index_values(index, key)?;
+        self.row_key_behind(index, self.index_values(index, key)?, value).map(RowKey::number)
+    }
+
+    /// Like [`Table::index_row_key`], for a key without its prefix.
+    #[inline]
+    pub(crate) fn row_key_behind<'a>(
+        &self,
+        index: &Index,
+        mut rest: &'a [u8],
+        value: &'a [u8],
+    ) -> Result<&'a [u8], Error> {
         for column in &index.columns {
             skip(&mut rest, column.descending)?;
         }
-        self.row_key_in(index, rest, value).map(RowKey::number)
+        self.row_key_in(index, rest, value)
     }
 
     /// Strips the prefix from the key of an index entry. The indexed values follow, and perhaps the row's key.
@@ -431,6 +441,10 @@ fn integer_into(bytes: &mut Vec<u8>, n: i64) {
 /// Removes a value from the start of a key, and decodes it.
 pub fn decode(bytes: &mut &[u8], descending: bool) -> Result<Value, Error> {
     let flip = if descending { 0xff } else { 0 };
+    let whole = *bytes;
+    let text = |content: &[u8]| {
+        str::from_utf8(content).map(Value::from).map_err(|_| Error::Key("a text of a key is not UTF-8".into()))
+    };
     let mut take = |count: usize| -> Result<&[u8], Error> {
         let (taken, rest) = bytes.split_at_checked(count).ok_or_else(|| Error::Key("a key ends too early".into()))?;
         *bytes = rest;
@@ -456,6 +470,12 @@ pub fn decode(bytes: &mut &[u8], descending: bool) -> Result<Value, Error> {
         }
         FLOAT => Value::float(ordered::parse_float(number(take(8)?))),
         NAN => Value::Float(f64::NAN),
+        // Most texts ascend and have no escapes, so they need no copy first.
+        TEXT if let Some(end) =
+            whole.iter().position(|byte| *byte <= 1).filter(|&end| !descending && whole[end] == 0) =>
+        {
+            text(&take(end)?[..end - 1])?
+        }
         TEXT => {
             let mut content = Vec::new();
             loop {
@@ -468,7 +488,7 @@ pub fn decode(bytes: &mut &[u8], descending: bool) -> Result<Value, Error> {
                     byte => content.push(byte),
                 }
             }
-            std::str::from_utf8(&content).map_err(|_| Error::Key("a text of a key is not UTF-8".into()))?.into()
+            text(&content)?
         }
         other => return Err(Error::Key(format!("{other:#04x} begins no value"))),
     })

@@ -182,18 +182,22 @@ impl<'a> Scan<'a> {
     fn fill_through(&mut self, index: &Index, buffer: &mut Buffer<'a>, mut room: usize) -> Result<(), Failure> {
         buffer.clear();
         let mut bytes = 0;
-        self.read_while(|scan, entry| {
-            let (key, row) = scan.look_up(index, entry)?;
-            scan.ctx.touch_row(row.len())?;
-            if scan.stored().screen(&row) != Some(false) {
-                buffer.rows.push(&row);
-                if scan.row_key.is_some() {
-                    buffer.keys.push_with(|keys| keys.extend(scan.way.table.row_key(&key)));
+        // Screens may reject any number of rows, so this ends after a batch of them.
+        let end = self.looked + WANTED.get();
+        while self.cursor.is_some() && room > 0 && bytes <= BUFFER.get() && self.looked < end {
+            self.read_through(index, room, |scan, (key, row)| {
+                scan.ctx.touch_row(row.len())?;
+                if scan.stored().screen(row) != Some(false) {
+                    buffer.rows.push(row);
+                    if scan.row_key.is_some() {
+                        buffer.keys.push_with(|keys| keys.extend_from_slice(key));
+                    }
+                    (room, bytes) = (room - 1, bytes + row.len());
                 }
-                (room, bytes) = (room - 1, bytes + row.len());
-            }
-            Ok(room > 0 && bytes < BUFFER.get())
-        })
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     fn fill(&mut self, buffer: &mut Buffer<'a>) -> Result<(), Failure> {
