@@ -4,6 +4,10 @@
 //! each read that the commit validates claims a lock. So the commit of a transaction that has its locks cannot conflict with
 //! another such transaction. The exception is a read of rows under SERIALIZABLE, which takes no lock.
 //!
+//! Another exception is a *load*: a transaction that inserts more rows than it can lock. To lock the whole table instead would
+//! deadlock two loads of different rows. So its further new keys take no locks, and only validation finds a duplicate among them.
+//! It keeps at least one row lock in each table, for which those wait who lock all rows.
+//!
 //! A rollback to a savepoint releases locks, so it also removes their reads: those only protected the writes that it undoes.
 
 mod checks;
@@ -27,12 +31,19 @@ knob! {
 /// The memory of a lock besides its key, here and in the lock table, roughly.
 const LOCK: usize = 256;
 
+/// A transaction with fewer locks is no load, however little memory it has.
+const LOCKS_OF_LOAD: usize = 64;
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[expect(clippy::unsafe_derive_deserialize, reason = "a probe only places a static in a section")]
 pub struct Claims {
     /// Whether reads and writes claim locks. Otherwise the transaction only has advisory ones.
     #[doc(hidden)]
     pub implicit: bool,
+    /// Whether the present writes add a row whose statement fails if one of its keys exists.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub is_inserting: bool,
     /// In the order of the claims.
     locks: Vec<Lock>,
     /// The reads to validate, each as the lock that it would need. With `FOR_KEY_SHARE`, the key only has to exist.
@@ -42,6 +53,9 @@ pub struct Claims {
     /// The ranges in each of the two.
     ranges: [BTreeSet<Lock>; 2],
     memory: usize,
+    /// For each table that the transaction loads, a new row that it has locked.
+    #[serde(default)]
+    loaded: Vec<Key>,
     /// Lowers [`MEMORY`].
     #[serde(skip)]
     pub(super) limit: Option<usize>,
@@ -121,6 +135,8 @@ impl Claims {
 
     #[doc(hidden)]
     pub fn roll_back(&mut self, mark: Mark) {
+        let released = self.locks.get(mark.locks..).unwrap_or_default();
+        self.loaded.retain(|row| !released.iter().any(|lock| lock.covers(row)));
         for (list, all, keep) in
             [(List::Locks, &mut self.locks, mark.locks), (List::Reads, &mut self.reads, mark.reads)]
         {
@@ -149,6 +165,8 @@ impl Claims {
     #[doc(hidden)]
     pub fn begin(&mut self, known: Known) {
         self.check_indexes();
+        // A panic may have ended the last statement within a row.
+        self.is_inserting = false;
         self.attempt = Attempt { known, start: self.mark(), ..Attempt::default() };
     }
 
@@ -221,7 +239,26 @@ impl Claims {
         self.add_key(List::Reads, key, mode.min(Mode::FOR_SHARE));
     }
 
+    fn memory_limit(&self) -> usize {
+        MEMORY.get().min(self.limit.unwrap_or(usize::MAX))
+    }
+
+    /// Whether a key that is written now belongs to a load, and needs no lock.
+    pub(super) fn is_loading(&self, key: &[u8]) -> bool {
+        self.is_inserting && self.loaded.iter().any(|row| space::table_of(row) == space::table_of(key))
+    }
+
     pub(super) fn wrote(&mut self, key: &[u8], is_removal: bool) {
+        if self.is_loading(key) {
+            probe!("a load has inserted a key without a lock");
+            return;
+        }
+        // The other half of the memory is for the locks that the transaction needs besides.
+        let is_large = || self.locks.len() >= LOCKS_OF_LOAD && self.memory > self.memory_limit() / 2;
+        if self.is_inserting && is_large() && space::is_row(key) {
+            self.loaded.push(key.into());
+            return self.add_key(List::Locks, key, Mode::FOR_NO_KEY_UPDATE);
+        }
         if space::is_data(key) {
             return self.claim(key, if is_removal { Mode::FOR_UPDATE } else { Mode::FOR_NO_KEY_UPDATE });
         }
@@ -290,7 +327,7 @@ impl Claims {
             return true;
         }
         let is_forced = self.attempt.known.escalates;
-        let limit = MEMORY.get().min(self.limit.unwrap_or(usize::MAX));
+        let limit = self.memory_limit();
         if !space::is_data(key) || !is_forced && self.memory <= limit {
             return false;
         }

@@ -356,6 +356,29 @@ impl Txn {
         Ok(Ok(()))
     }
 
+    /// Whether [`Txn::advance`] may have to read many spilled writes, because the store has forgotten which keys others have changed.
+    #[doc(hidden)]
+    pub fn is_slow_to_advance<S: Storage>(&self, store: &Store<S>) -> bool {
+        self.spilled().is_some() && store.keys_since(self.snapshot).is_none()
+    }
+
+    /// Like [`Txn::advance`], while others use the store. What they commit meanwhile lies beyond `to`, and may or may not conflict.
+    #[doc(hidden)]
+    pub fn advance_shared<S: Storage>(
+        &mut self,
+        store: &Latch<Store<S>>,
+        to: Version,
+    ) -> Result<Result<(), Conflict>, Error> {
+        assert!(self.moves() && to >= self.snapshot, "the snapshot cannot move to {to}");
+        let verdict = self.find_conflict(Reader::shared(store, self.snapshot))?;
+        // Garbage collection may have removed a tombstone before the search came to it.
+        let watermark = store.read().watermark();
+        if self.snapshot < watermark {
+            return Ok(Err(Conflict::TooOld { watermark }));
+        }
+        Ok(verdict.inspect(|()| self.snapshot = to))
+    }
+
     fn needs_validation(&self) -> bool {
         self.has_writes()
             || !self.reads.borrow().is_empty()

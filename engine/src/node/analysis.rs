@@ -88,6 +88,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             variables: Variables::new(options, Settings::UNLIMITED),
             cancelled: Arc::default(),
             spills: false,
+            advance: None,
             plugins: self.gateway.plugins.clone(),
         };
         *running = Some(Running { statement, tables, snapshot, _canceller: Canceller::new(&job, None) });

@@ -10,18 +10,20 @@ use super::machine::Machine;
 use super::protocol::ClientId;
 use super::session::{Execution, Waiting};
 use super::{Error, Ready};
+use crate::mvcc::Version;
 use crate::sql::locking::Next;
 use crate::sql::types::Value;
 use crate::sql::{self, Failure, Prepared, Signals, SqlState};
 use crate::storage::Storage;
 
 impl Gateway {
-    /// Runs a statement in the session's open transaction.
+    /// Runs a statement in the session's open transaction. See [`Job::advance`].
     pub(super) fn run_in_open<S: Storage>(
         &mut self,
         client: ClientId,
         statement: Arc<Prepared>,
         params: Vec<Value>,
+        advance: Option<Version>,
         machine: &Machine<S>,
         out: &mut Ready,
     ) -> Result<(), Error> {
@@ -32,7 +34,18 @@ impl Gateway {
                 let (request, place, cancelled) = (session.request, Place::Open(block), Arc::default());
                 let plugins = self.plugins.clone();
                 self.run(
-                    Job { client, request, place, statement, params, variables, cancelled, spills: false, plugins },
+                    Job {
+                        client,
+                        request,
+                        place,
+                        statement,
+                        params,
+                        variables,
+                        cancelled,
+                        spills: false,
+                        plugins,
+                        advance,
+                    },
                     machine,
                     out,
                 )

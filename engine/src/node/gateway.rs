@@ -375,7 +375,7 @@ impl Gateway {
             Ok(Step::Commit(txn, variables)) => {
                 return self.commit_open(client, transaction, txn, variables, machine, out);
             }
-            Ok(Step::Query) => return self.run_in_open(client, statement, params, machine, out),
+            Ok(Step::Query) => return self.run_in_open(client, statement, params, None, machine, out),
             Ok(Step::Begin { .. }) => unreachable!("BEGIN outside a transaction waits for a snapshot"),
             Err(Failure::Sql(error)) => session.fail(client, error, &mut out.replies),
             Err(Failure::Storage(error)) => return Err(error.into()),
@@ -498,13 +498,18 @@ impl Gateway {
         if session.has_open(transaction)
             && let Some(txn) = session.state.txn_mut()
         {
+            // A query has to get its locks before it becomes a job.
+            let is_for_job = self.options.makes_jobs() && !statement.statement().is_read_only();
+            if txn.moves() && is_for_job && snapshot > txn.snapshot() && txn.is_slow_to_advance(&machine.store()) {
+                return self.run_in_open(client, statement, params, Some(snapshot), machine, out);
+            }
             if txn.moves()
                 && let Err(conflict) = txn.advance(&machine.store(), snapshot)?
             {
                 session.fail(client, Abort::from(conflict).into(), &mut out.replies);
                 return Ok(());
             }
-            return self.run_in_open(client, statement, params, machine, out);
+            return self.run_in_open(client, statement, params, None, machine, out);
         }
         // An earlier attempt may have committed already. Then its outcome is the answer, and the statement must not run
         // again.
@@ -539,7 +544,18 @@ impl Gateway {
         let (place, cancelled) = (Place::Alone { txn, transaction, retry: writes && retry }, Arc::default());
         let plugins = self.plugins.clone();
         self.run(
-            Job { client, request, place, statement, params, variables, cancelled, spills: false, plugins },
+            Job {
+                client,
+                request,
+                place,
+                statement,
+                params,
+                variables,
+                cancelled,
+                spills: false,
+                plugins,
+                advance: None,
+            },
             machine,
             out,
         )

@@ -21,9 +21,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::GatewayOptions;
+use super::command::Abort;
 use super::protocol::ClientId;
 use super::temporary::NoFiles;
-use crate::mvcc::{Store, StoreWorkers, Transaction, Txn, View};
+use crate::mvcc::{Store, StoreWorkers, Transaction, Txn, Version, View};
 use crate::plugin::Plugins;
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
 use crate::sql::functions::Registry;
@@ -70,6 +71,8 @@ pub struct Job {
     /// Whether many writes move to the store, because the gateway can stage their commit.
     pub(super) spills: bool,
     pub(super) plugins: Plugins,
+    /// The snapshot to which it moves its transaction first, if that would have held the node up.
+    pub(super) advance: Option<Version>,
 }
 
 /// What a job and its node tell each other while the job runs.
@@ -223,6 +226,14 @@ impl Job {
             Ok(memory) => memory,
             Err(error) => return self.refuse(error),
         };
+        if let Some(snapshot) = self.advance {
+            probe!("a job has validated the spilled writes of its transaction");
+            match self.place.txn().advance_shared(&replica.0, snapshot) {
+                Ok(Ok(())) => {}
+                Ok(Err(conflict)) => return self.refuse(Abort::from(conflict).into()),
+                Err(error) => return self.done(Err(error.into())),
+            }
+        }
         let Signals { is_cancelled, is_handing_over } = &*self.cancelled;
         let mut hand_over = take.map(|take| {
             move |part| {
@@ -255,6 +266,9 @@ impl Job {
         gateway: &GatewayOptions,
         jobs_have_files: bool,
     ) -> Option<Result<Output, Failure>> {
+        if self.advance.is_some() {
+            return None;
+        }
         // Only a job spills, so that is where the writes of many short statements leave the memory too.
         if self.spills
             && gateway.makes_jobs()

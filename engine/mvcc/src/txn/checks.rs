@@ -28,7 +28,7 @@ impl Txn {
 
     /// Notes a write that has claimed its lock, and is buffered next.
     pub(super) fn note_write(&mut self, key: &[u8], value: Option<&[u8]>) {
-        if let Some(claims) = self.implicit_claims().filter(|_| space::is_data(key))
+        if let Some(claims) = self.implicit_claims().filter(|claims| space::is_data(key) && !claims.is_loading(key))
             && should_check!("a write has claimed its lock", claims.locks().len())
         {
             let mode = if value.is_some() { Mode::FOR_NO_KEY_UPDATE } else { Mode::FOR_UPDATE };

@@ -1,7 +1,7 @@
 //! Inserts the rows of COPY FROM PARAMETERS. An error names the line of the data that has caused it.
 
 use super::{Change, Result, Writing};
-use crate::binder::Load;
+use crate::binder::{Load, Target};
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor::{self, Context};
 use crate::locking::claim_table;
@@ -31,13 +31,23 @@ pub(crate) fn load(load: &Load, writing: &mut Writing<'_>) -> Result<u64> {
             given.map(|(given, row)| complete(load, given, line_of(row), context)).collect()
         })?;
         for row in rows {
-            let change = Change { key: RowKey::number(&[]), old: None, new: Some(row) };
-            let written = writing.write_all(&load.target, vec![change]);
-            count += written.map_err(|failure| at(failure, load, line_of(done), None))?;
+            count += write(&load.target, row, writing).map_err(|failure| at(failure, load, line_of(done), None))?;
             done += 1;
         }
     }
     Ok(count)
+}
+
+/// Returns 0 if a trigger has skipped the row, and 1 otherwise.
+fn write(target: &Target, row: Row, writing: &mut Writing<'_>) -> Result<u64> {
+    if writing.is_interleaved() {
+        return writing.write_all(target, vec![Change { key: RowKey::number(&[]), old: None, new: Some(row) }]);
+    }
+    let row = writing.check_row(target, Event::Insert, row)?;
+    writing.put_plain(&target.table, &row)?;
+    writing.references.inserted(&target.table, &row);
+    writing.counter.of(&target.table).inserted += 1;
+    Ok(1)
 }
 
 /// Converts the given values to the types of their columns, and adds the defaults.

@@ -200,7 +200,10 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             }
             continue;
         }
-        let key = put_row(&target.table, &row, writing.txn, writing.viewer)?;
+        let key = match conflict {
+            Some(_) => put_row(&target.table, &row, writing.txn, writing.viewer)?,
+            None => writing.put_plain(&target.table, &row)?,
+        };
         writing.references.inserted(&target.table, &row);
         writing.counter.of(&target.table).inserted += 1;
         if target.triggers.is_some() {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use super::trigger::Queue;
 use super::usage::WriteCounter;
-use super::{Change, References, Result, apply, check_row};
+use super::{Change, References, Result, apply, check_row, put_row};
 use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
 use crate::catalog::{Catalog, Viewer};
@@ -205,6 +205,19 @@ impl<'a> Writing<'a> {
         };
         let past = self.txn.past(start);
         check_row(target, row, || self.environment.context(&*past, &self.params))
+    }
+
+    /// Writes a checked row of a statement without ON CONFLICT. In a [load](mvcc::Claims), its keys take no locks.
+    pub(super) fn put_plain(&mut self, table: &Table, row: &Row) -> Result<RowKey> {
+        let mark = |txn: &dyn Transaction, is_inserting| {
+            if let Some(mut claims) = txn.claims() {
+                claims.is_inserting = is_inserting;
+            }
+        };
+        mark(self.txn, !self.is_interleaved());
+        let result = put_row(table, row, self.txn, self.viewer);
+        mark(self.txn, false);
+        result
     }
 
     /// Checks and writes one row, with its triggers. Returns the change as it was made, with the new key; `None` if it is skipped.

@@ -117,6 +117,23 @@ fn many_locks_escalate_to_the_rows_of_their_table() {
 }
 
 #[test]
+fn a_load_locks_only_its_first_rows_and_an_upsert_escalates() {
+    crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(50_000);
+    let (_, mut a, mut b) = counters();
+    let load = "INSERT INTO t SELECT generate_series(10, 500), 0";
+    a.execute(&format!("{BEGIN}; SAVEPOINT s")).unwrap();
+    // The rollback releases the row that stands for the load, so the second load must lock rows again.
+    for _ in 0..2 {
+        a.execute(load).unwrap();
+        assert_eq!(value(&mut b, "SELECT count(*) BETWEEN 64 AND 120 FROM pg_locks"), true.into());
+        assert_eq!(value(&mut b, "SELECT k FROM t FOR UPDATE NOWAIT"), 1.into());
+        a.execute("ROLLBACK TO s").unwrap();
+    }
+    a.execute(&format!("{load} ON CONFLICT DO NOTHING")).unwrap();
+    assert_eq!(error(&mut b, "SELECT * FROM t FOR UPDATE NOWAIT").state, SqlState::LOCK_NOT_AVAILABLE);
+}
+
+#[test]
 fn an_escalated_key_share_lock_returns_the_rows_from_after_its_wait() {
     crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
     let (_, mut a, mut b) = counters();

@@ -96,7 +96,7 @@ impl Round<'_> {
         }
     }
 
-    fn request(&mut self, session: &mut Session, body: Body) {
+    pub fn request(&mut self, session: &mut Session, body: Body) {
         session.requests += 1;
         session.active = self.cluster.ticks;
         let request =

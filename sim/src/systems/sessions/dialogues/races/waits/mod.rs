@@ -11,6 +11,7 @@ mod clients;
 mod cluster;
 mod command;
 mod errors;
+mod loads;
 mod network;
 mod renewals;
 mod results;
@@ -90,15 +91,24 @@ struct Round<'s> {
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let turns = usize::from(steps) * TURNS_PER_STEP;
-    (0..turns).step_by(TURNS_PER_ROUND).try_for_each(|first| play_round(scene, TURNS_PER_ROUND.min(turns - first)))
+    for first in (0..turns).step_by(TURNS_PER_ROUND) {
+        play_round(scene, Play::Race { turns: TURNS_PER_ROUND.min(turns - first) })?;
+    }
+    if scene.one_in(2) { play_round(scene, Play::Loads) } else { Ok(()) }
 }
 
-fn play_round(scene: &mut Scene, turns: usize) -> Result<(), Wrong> {
-    let may_escalate = scene.one_in(5);
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Play {
+    Race { turns: usize },
+    Loads,
+}
+
+fn play_round(scene: &mut Scene, play: Play) -> Result<(), Wrong> {
+    let may_escalate = play != Play::Loads && scene.one_in(5);
     let _knobs = Knobs::draw(scene, &KNOBS);
     let _escalation = Knobs::draw(scene, &[("locks.large_statement", &[if may_escalate { 0 } else { 1_000 }])]);
     let usual = GatewayOptions::default();
-    let gateway = GatewayOptions {
+    let mut gateway = GatewayOptions {
         resend_ticks: RESEND_TICKS,
         idle_ticks: u64::MAX,
         idle_lock_ticks: scene.choose(&[20, 1 << 30, 1 << 30]),
@@ -107,12 +117,20 @@ fn play_round(scene: &mut Scene, turns: usize) -> Result<(), Wrong> {
         locking: Locking::On,
         dialect: Dialect::Postgres,
         commit_part_bytes: scene.choose(&[8, 40, usual.commit_part_bytes]),
-        transaction_memory: if may_escalate { scene.below(6_000) } else { usual.transaction_memory },
+        transaction_memory: match play {
+            Play::Loads => loads::MEMORY,
+            Play::Race { .. } if may_escalate => scene.below(6_000),
+            Play::Race { .. } => usual.transaction_memory,
+        },
         steps_at_once: if scene.one_in(4) { scene.below(40) as u64 } else { usual.steps_at_once },
         ..usual
     };
+    if play == Play::Loads {
+        // Only jobs spill, and only if commits come in parts.
+        (gateway.steps_at_once, gateway.commit_part_bytes) = (scene.choose(&[20, 10_000]), 1_000);
+    }
     let (size, clients) = (scene.choose(&[1, 3, 3]), 2 + scene.below(4));
-    let follows_readers = !scene.one_in(14);
+    let follows_readers = play == Play::Loads || !scene.one_in(14);
     let mut round = Round {
         cluster: Cluster::new(scene, size, &gateway, follows_readers),
         network: Network::Calm,
@@ -131,6 +149,7 @@ fn play_round(scene: &mut Scene, turns: usize) -> Result<(), Wrong> {
     let GatewayOptions { commit_part_bytes, transaction_memory, steps_at_once, .. } = gateway;
     round.record(format!("{size} nodes: parts of {commit_part_bytes} bytes, {transaction_memory} of memory, jobs from {steps_at_once} steps"));
     round.create_tables();
+    let Play::Race { turns } = play else { return round.load_side_by_side() };
     if !follows_readers {
         return round.outwait_snapshots(turns);
     }
