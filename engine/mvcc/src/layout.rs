@@ -17,6 +17,8 @@ const META: u8 = 0;
 const VERSIONED: u8 = 1;
 /// See [`super::spill`].
 pub(super) const SPILLED: u8 = 2;
+/// See [`super::spill::bundles`].
+pub(super) const BUNDLED: u8 = 3;
 
 /// The store's own metadata. In the caller's keys, the byte after [`META`] is 1.
 pub(super) const APPLIED: &[u8] = &[META, 0, 0];

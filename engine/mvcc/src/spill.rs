@@ -9,13 +9,16 @@
 //! Its writes are numbered from 1, and a savepoint is such a number. A rollback to a savepoint only notes which numbers are
 //! undone, so it needs no disk. Keys that were read under validation spill too. Ranges stay in memory.
 //!
-//! This module encodes and reads spilled writes. The store commits and discards them.
+//! This module encodes and reads spilled writes. The store commits and discards them. Those of a load are stored in [`bundles`].
+
+pub(super) mod bundles;
 
 use std::collections::VecDeque;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use super::layout::{SPILLED, invalid};
+use self::bundles::{Pairs, Runs};
+use super::layout::{BUNDLED, SPILLED, invalid};
 use super::reader::Reader;
 use super::view::Own;
 use super::{Change, Error};
@@ -49,27 +52,29 @@ impl SpillId {
 
     /// The space that a storage key belongs to.
     pub(super) fn of(key: &[u8]) -> Result<Self, Error> {
-        let id = key.strip_prefix(&[SPILLED]).and_then(<[u8]>::first_chunk).ok_or_else(|| no_write(key))?;
+        let [SPILLED | BUNDLED, id @ ..] = key else { return Err(no_write(key)) };
+        let id = id.first_chunk().ok_or_else(|| no_write(key))?;
         Ok(Self(u64::from_be_bytes(*id)))
     }
 
     fn key(self, key: &[u8], sequence: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(key.len() + 32);
+        self.key_into(&mut bytes, key, sequence);
+        bytes
+    }
+
+    #[inline]
+    fn key_into(self, bytes: &mut Vec<u8>, key: &[u8], sequence: usize) {
         bytes.push(SPILLED);
         bytes.extend_from_slice(&self.0.to_be_bytes());
-        escape_into(&mut bytes, key);
+        escape_into(bytes, key);
         bytes.extend_from_slice(&(sequence as u64).to_be_bytes());
-        bytes
     }
 
     /// The pair that stores a write. A key that was only read has no change, and the sequence number 0.
     pub(super) fn pair(self, key: &[u8], sequence: usize, change: Option<&Change>, was_read: bool) -> storage::Pair {
-        let (value, kind) = match change {
-            Some(Some(value)) => (&value[..], SET),
-            Some(None) => (&[][..], REMOVED),
-            None => (&[][..], 0),
-        };
-        (self.key(key, sequence), [value, &[if was_read { kind | READ } else { kind }]].concat())
+        let (value, kind) = kind_of(change, was_read);
+        (self.key(key, sequence), [value, &[kind]].concat())
     }
 
     /// The storage range with all writes to a range of keys.
@@ -103,6 +108,8 @@ pub(super) struct Spilled {
     undone: Vec<Range<usize>>,
     /// The storage keys that a failed spill may have left. Their numbers are above `count`, and the next spill uses them again.
     pub orphans: Vec<Vec<u8>>,
+    /// Where it has bundles. The undo after a crash does without this.
+    pub runs: Runs,
     /// The store watches this, to learn that the transaction is gone.
     pub lease: Arc<()>,
 }
@@ -118,7 +125,7 @@ pub(super) struct Use {
 
 impl Spilled {
     pub fn new(id: SpillId) -> Self {
-        Self { id, count: 0, undone: Vec::new(), orphans: Vec::new(), lease: Arc::default() }
+        Self { id, count: 0, undone: Vec::new(), orphans: Vec::new(), runs: Runs::default(), lease: Arc::default() }
     }
 
     pub fn has_writes(&self) -> bool {
@@ -141,26 +148,45 @@ impl Spilled {
 
     /// The last write to a key up to a sequence number.
     pub fn get(&self, storage: &impl Storage, key: &[u8], mut up_to: usize) -> Result<Option<Change>, Error> {
-        loop {
-            let wanted = self.id.key(key, self.last_kept(up_to));
-            let Some((block, position)) = storage.find_last(&wanted)? else { return Ok(None) };
-            if !block.key(position).starts_with(split(&wanted)?.0) {
-                return Ok(None);
+        while let Some((sequence, change)) = self.last_write(storage, key, self.last_kept(up_to))? {
+            if self.last_kept(sequence) == sequence {
+                return Ok(change);
             }
-            (_, up_to) = split(block.key(position))?;
-            if self.last_kept(up_to) == up_to {
-                return Ok(decode(block.value(position)?.into_owned())?.0);
-            }
+            up_to = sequence;
         }
+        Ok(None)
+    }
+
+    /// Like [`Spilled::get`], but the write may be undone. It comes with its sequence number.
+    fn last_write(
+        &self,
+        storage: &impl Storage,
+        key: &[u8],
+        up_to: usize,
+    ) -> Result<Option<(usize, Option<Change>)>, Error> {
+        let wanted = self.id.key(key, up_to);
+        let decoded = |(stored, value): storage::Lent<'_>| Ok((split(stored)?.1, decode(value)?.0));
+        if self.runs.overlap(key, key) {
+            let range = (Bound::Included(self.id.key(key, 0)), Bound::Included(wanted));
+            return Pairs::new(storage, self.id, range, true).next()?.map(|found| decoded(found.pair)).transpose();
+        }
+        let Some((block, position)) = storage.find_last(&wanted)? else { return Ok(None) };
+        if !block.key(position).starts_with(split(&wanted)?.0) {
+            return Ok(None);
+        }
+        decoded((block.key(position), &block.value(position)?)).map(Some)
     }
 
     /// The first key of a range that was written or read, also if that is undone.
     pub fn first_key(&self, storage: &impl Storage, range: &KeyRange) -> Result<Option<Vec<u8>>, Error> {
-        storage.scan_keys(self.id.range(range)).next().map(|stored| user_key(&stored?)).transpose()
+        Pairs::new(storage, self.id, self.id.range(range), false)
+            .next()?
+            .map(|found| user_key(found.pair.0))
+            .transpose()
     }
 
     /// What a single pair of the storage says.
-    pub fn use_of(&self, stored: &[u8], value: Vec<u8>) -> Result<Use, Error> {
+    pub fn use_of(&self, stored: &[u8], value: &[u8]) -> Result<Use, Error> {
         let ((stem, sequence), (change, was_read)) = (split(stored)?, decode(value)?);
         Ok(Use { key: user_key(stem)?, change: change.filter(|_| self.last_kept(sequence) == sequence), was_read })
     }
@@ -175,11 +201,10 @@ impl Spilled {
         up_to: Option<usize>,
         bytes: usize,
     ) -> Result<Vec<Use>, Error> {
-        let mut pairs = storage.scan(rest.clone());
+        let mut pairs = Pairs::new(storage, self.id, rest.clone(), reverse);
         let (mut uses, mut last, mut size, mut writes) = (Vec::<Use>::new(), Vec::new(), 0, 0);
-        while let Some(pair) = if reverse { pairs.next_back() } else { pairs.next() } {
-            let (stored, value) = pair?;
-            let (stem, sequence) = split(&stored)?;
+        while let Some((stored, value)) = pairs.next()?.map(|found| found.pair) {
+            let (stem, sequence) = split(stored)?;
             if !last.starts_with(stem) {
                 if size >= bytes {
                     break;
@@ -203,7 +228,7 @@ impl Spilled {
             {
                 found.change = change;
             }
-            last = stored;
+            stored.clone_into(&mut last);
         }
         if !uses.is_empty() {
             *if reverse { &mut rest.1 } else { &mut rest.0 } = Bound::Excluded(last);
@@ -226,9 +251,19 @@ fn user_key(stored: &[u8]) -> Result<Vec<u8>, Error> {
     Ok(key)
 }
 
-fn decode(mut value: Vec<u8>) -> Result<(Option<Change>, bool), Error> {
-    let kind = value.pop().ok_or_else(|| invalid("a spilled write has no kind".to_owned()))?;
-    let change = if kind & SET != 0 { Some(Some(value)) } else { (kind & REMOVED != 0).then_some(None) };
+/// The value of a write, and the byte that follows it.
+fn kind_of(change: Option<&Change>, was_read: bool) -> (&[u8], u8) {
+    let (value, kind) = match change {
+        Some(Some(value)) => (&value[..], SET),
+        Some(None) => (&[][..], REMOVED),
+        None => (&[][..], 0),
+    };
+    (value, if was_read { kind | READ } else { kind })
+}
+
+fn decode(value: &[u8]) -> Result<(Option<Change>, bool), Error> {
+    let (kind, value) = value.split_last().ok_or_else(|| invalid("a spilled write has no kind".to_owned()))?;
+    let change = if kind & SET != 0 { Some(Some(value.to_vec())) } else { (kind & REMOVED != 0).then_some(None) };
     Ok((change, kind & READ != 0))
 }
 

@@ -5,18 +5,22 @@
 
 mod checks;
 pub(crate) mod effect;
+mod key;
 mod locking;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, btree_map};
+use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
 
+use self::key::WrittenKey;
 use super::checks::WINDOW;
 use super::checks::shadow::Shadow;
 use super::reader::Reader;
 use super::reads::Reads;
+use super::spill::bundles::{Runs, Write};
 use super::spill::{SpillId, Spilled};
 use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Store, Version};
 use engine_base::check;
@@ -38,7 +42,7 @@ pub struct Txn {
     snapshot: Version,
     isolation: Isolation,
     read_only: bool,
-    writes: BTreeMap<Vec<u8>, Change>,
+    writes: BTreeMap<WrittenKey, Change>,
     /// For each write, what `writes` held at the key before: an earlier write of this transaction, or nothing.
     undo: Vec<(Vec<u8>, Option<Change>)>,
     reads: RefCell<Reads>,
@@ -253,14 +257,15 @@ impl Txn {
             read_keys.extend(keys.into_iter().filter(|key| !self.writes.contains_key(key)));
             read_ranges = ranges;
         }
-        Commit { snapshot: self.snapshot, writes: self.writes.into_iter().collect(), read_keys, read_ranges }
+        let writes = self.writes.into_iter().map(|(key, change)| (key.into(), change)).collect();
+        Commit { snapshot: self.snapshot, writes, read_keys, read_ranges }
     }
 
     /// The writes in the order of their keys, for a commit that needs no validation.
     #[inline]
     #[doc(hidden)]
-    pub fn into_writes(self) -> btree_map::IntoIter<Vec<u8>, Change> {
-        self.writes.into_iter()
+    pub fn into_writes(self) -> impl DoubleEndedIterator<Item = (Vec<u8>, Change)> + ExactSizeIterator {
+        self.writes.into_iter().map(|(key, change)| (key.into(), change))
     }
 
     /// The transaction's own write to a key, if there is one. `Some(None)` is a removal.
@@ -269,8 +274,11 @@ impl Txn {
     }
 
     /// The transaction's own writes in a range, whose start must not be after its end.
-    pub(super) fn own_in(&self, (start, end): &KeyRange) -> btree_map::Range<'_, Vec<u8>, Change> {
-        self.writes.range::<Vec<u8>, _>((start.as_ref(), end.as_ref()))
+    pub(super) fn own_in(
+        &self,
+        (start, end): &KeyRange,
+    ) -> impl DoubleEndedIterator<Item = (&Vec<u8>, &Change)> + use<'_> {
+        self.writes.range::<Vec<u8>, _>((start.as_ref(), end.as_ref())).map(|(key, change)| (&**key, change))
     }
 
     /// What each write has replaced, in the order of the writes.
@@ -317,7 +325,7 @@ impl Txn {
         self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
         // The key itself goes to the commit, which can use its spare memory.
         let (_, before) = self.undo.push_mut((key.clone(), None));
-        if let Some(replaced) = self.writes.insert(key, value) {
+        if let Some(replaced) = self.writes.insert(key.into(), value) {
             *before = Some(replaced);
         }
         Ok(())
@@ -363,20 +371,25 @@ impl Txn {
     }
 
     /// Like [`Txn::advance`], while others use the store. What they commit meanwhile lies beyond `to`, and may or may not conflict.
+    /// Once `cancelled` is set, the transaction stays at its snapshot.
     #[doc(hidden)]
     pub fn advance_shared<S: Storage>(
         &mut self,
         store: &Latch<Store<S>>,
         to: Version,
+        (pause, cancelled): (&dyn Fn(), &AtomicBool),
     ) -> Result<Result<(), Conflict>, Error> {
         assert!(self.moves() && to >= self.snapshot, "the snapshot cannot move to {to}");
-        let verdict = self.find_conflict(Reader::shared(store, self.snapshot))?;
+        let verdict = self.find_conflict(Reader::shared(store, self.snapshot).interrupted(pause, cancelled))?;
         // Garbage collection may have removed a tombstone before the search came to it.
         let watermark = store.read().watermark();
         if self.snapshot < watermark {
             return Ok(Err(Conflict::TooOld { watermark }));
         }
-        Ok(verdict.inspect(|()| self.snapshot = to))
+        if verdict.is_ok() && !cancelled.load(Ordering::Relaxed) {
+            self.snapshot = to;
+        }
+        Ok(verdict)
     }
 
     fn needs_validation(&self) -> bool {
@@ -443,7 +456,7 @@ impl Txn {
         let kept = savepoint.0.saturating_sub(self.spilled_count());
         for (key, before) in self.undo.drain(kept..).rev() {
             match before {
-                Some(value) => self.writes.insert(key, value),
+                Some(value) => self.writes.insert(key.into(), value),
                 None => self.writes.remove(&key),
             };
         }
@@ -462,7 +475,7 @@ impl Txn {
     /// Whether the keys and values that are written in memory have more than this many bytes.
     #[doc(hidden)]
     pub fn is_larger_than(&self, bytes: usize) -> bool {
-        let size = |(key, value): (&Vec<u8>, &Change)| key.len() + value.as_ref().map_or(0, Vec::len);
+        let size = |(key, value): (&WrittenKey, &Change)| key.len() + value.as_ref().map_or(0, Vec::len);
         self.buffered() > bytes && self.writes.iter().map(size).sum::<usize>() > bytes
     }
 
@@ -488,26 +501,29 @@ impl Txn {
     }
 
     /// All writes and read keys in memory, as a spill stores them. A savepoint may need a write that was replaced since.
-    pub(super) fn spill_batch(&self, id: SpillId) -> Batch {
+    pub(super) fn spill_batch(&self, id: SpillId) -> (Batch, Runs) {
         let read = &self.reads.borrow().keys;
         let only_read = read.iter().filter(|key| !self.writes.contains_key(*key));
         let mut numbered: Vec<_> = self.undo.iter().zip(self.spilled_count() + 1..).collect();
         numbered.sort_by_key(|((key, _), _)| key);
         let by_key = numbered.chunk_by(|((a, _), _), ((b, _), _)| a == b);
         let writes = by_key.zip(&self.writes).flat_map(|(numbered, (key, last))| {
-            assert_eq!(numbered[0].0.0, *key, "the undo log has the keys of the writes");
+            assert_eq!(numbered[0].0.0, **key, "the undo log has the keys of the writes");
             // Each write has kept the one before it.
             let changes = numbered.iter().filter_map(|((_, before), _)| before.as_ref()).chain([last]);
-            let was_read = read.contains(key);
-            numbered
-                .iter()
-                .zip(changes)
-                .map(move |((_, sequence), change)| id.pair(key, *sequence, Some(change), was_read))
+            let was_read = read.contains(&**key);
+            numbered.iter().zip(changes).map(move |((_, sequence), change)| Write {
+                key,
+                sequence: *sequence,
+                change,
+                was_read,
+            })
         });
-        let pairs = writes.chain(only_read.map(|key| id.pair(key, 0, None, true)));
-        let mut batch = Batch { operations: Vec::with_capacity(self.undo.len()) };
-        pairs.for_each(|(key, value)| batch.set(key, value));
-        batch
+        let (mut ordered, mut batch) = (Vec::with_capacity(self.undo.len()), Batch::default());
+        ordered.extend(writes);
+        let runs = self.spilled().map_or(&Runs::default(), |spilled| &spilled.runs).spill(id, &ordered, &mut batch);
+        only_read.map(|key| id.pair(key, 0, None, true)).for_each(|(key, value)| batch.set(key, value));
+        (batch, runs)
     }
 
     /// What the transaction has in the key space `id`, which may be new.
@@ -516,7 +532,8 @@ impl Txn {
     }
 
     /// Frees the memory of what [`Txn::spill_batch`] has returned.
-    pub(super) fn note_spilled(&mut self, id: SpillId) {
+    pub(super) fn note_spilled(&mut self, id: SpillId, runs: Runs) {
+        self.spilled_into(id).runs.add(runs);
         self.spilled_into(id).count += self.undo.len();
         self.overflow.buffered = 0;
         self.writes.clear();

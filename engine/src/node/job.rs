@@ -228,8 +228,9 @@ impl Job {
         };
         if let Some(snapshot) = self.advance {
             probe!("a job has validated the spilled writes of its transaction");
-            match self.place.txn().advance_shared(&replica.0, snapshot) {
-                Ok(Ok(())) => {}
+            match self.place.txn().advance_shared(&replica.0, snapshot, (pause, &self.cancelled.is_cancelled)) {
+                Ok(Ok(())) if self.place.txn().snapshot() == snapshot => {}
+                Ok(Ok(())) => return self.refuse(Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled")),
                 Ok(Err(conflict)) => return self.refuse(Abort::from(conflict).into()),
                 Err(error) => return self.done(Err(error.into())),
             }

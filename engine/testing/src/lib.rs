@@ -16,6 +16,8 @@ use engine_base::knob::{PRESETS, Preset};
 static TINY: &[Preset] = &[
     Preset { knob: "memory.group", value: 3 },
     Preset { knob: "memory.leaf", value: 48 },
+    Preset { knob: "mvcc.spill_bundle", value: 50 },
+    Preset { knob: "mvcc.spill_run", value: 2 },
     Preset { knob: "mvcc.spill_walked", value: 2 },
     Preset { knob: "mvcc.sweep_batch", value: 3 },
     Preset { knob: "mvcc.sweep_step", value: 4 },

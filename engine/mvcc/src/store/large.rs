@@ -9,6 +9,7 @@
 //! commit takes the position. Others can read between any two steps, but they must not commit between steps 1 and 3.
 
 use std::ops::Bound;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use super::Store;
@@ -16,6 +17,7 @@ use crate::checks::shadow::ExpectedCommit;
 use crate::layout::VersionKey;
 use crate::reader::Reader;
 use crate::recent::Recent;
+use crate::spill::bundles::{Runs, of_bundle};
 use crate::spill::{CHUNK, SpillId, Spilled, Use};
 use crate::{Change, Conflict, Error, Time, Txn, Version};
 use engine_base::disk::{self, ErrorKind};
@@ -46,14 +48,18 @@ pub(super) struct Spills {
 impl Spills {
     /// Finds what an earlier process has left.
     pub fn find(storage: &impl Storage, applied: Version) -> Result<Self, Error> {
-        let mut spills = Self::default();
-        while let Some(key) = storage.scan_keys((Bound::Included(spills.next.prefix()), Bound::Unbounded)).next() {
-            let id = SpillId::of(&key?)?;
+        let (mut spills, mut from) = (Self::default(), SpillId::default().prefix());
+        while let Some(key) = storage.scan_keys((Bound::Included(from), Bound::Unbounded)).next() {
+            let key = key?;
+            let id = SpillId::of(&key)?;
             if storage.get(&id.prefix())? == Some(marker(applied + 1)) {
                 spills.unfinished = Some((id, id.all()));
             }
             spills.ended.push(id);
-            spills.next = SpillId(id.0 + 1);
+            spills.next = SpillId(spills.next.0.max(id.0 + 1));
+            // The next id, among the single pairs or among the bundles.
+            from = SpillId(id.0 + 1).prefix();
+            from[0] = key[0];
         }
         Ok(spills)
     }
@@ -90,11 +96,13 @@ pub(crate) struct Spilling {
     discards: usize,
     /// The pairs that are not stored yet. `None` before the first of them.
     rest: Option<std::vec::IntoIter<(Vec<u8>, Change)>>,
+    /// Those among the pairs.
+    runs: Runs,
 }
 
 impl Spilling {
     pub fn of(txn: &Txn) -> Self {
-        Self { discards: 1 + txn.buffered() / CHUNK.get(), rest: None }
+        Self { discards: 1 + txn.buffered() / CHUNK.get(), rest: None, runs: Runs::default() }
     }
 }
 
@@ -133,10 +141,15 @@ impl<S: Storage> Store<S> {
             self.spills.next = SpillId(self.spills.next.0.max(id.0 + 1));
             self.remove_orphans(txn)?;
         }
-        let rest = spilling.rest.get_or_insert_with(|| txn.spill_batch(id).operations.into_iter());
+        let rest = spilling.rest.get_or_insert_with(|| {
+            let (batch, runs) = txn.spill_batch(id);
+            spilling.runs = runs;
+            batch.operations.into_iter()
+        });
         if let Err(error) = self.storage.apply(next_chunk(rest)) {
             if !is_first {
-                txn.spilled_into(id).orphans = txn.spill_batch(id).operations.into_iter().map(|(key, _)| key).collect();
+                txn.spilled_into(id).orphans =
+                    txn.spill_batch(id).0.operations.into_iter().map(|(key, _)| key).collect();
             }
             return Err(error.into());
         }
@@ -145,7 +158,7 @@ impl<S: Storage> Store<S> {
         }
         let has_more = !rest.as_slice().is_empty();
         if !has_more {
-            txn.note_spilled(id);
+            txn.note_spilled(id, std::mem::take(&mut spilling.runs));
         }
         Ok(has_more)
     }
@@ -177,7 +190,7 @@ impl<S: Storage> Store<S> {
     fn check_room_for(&self, txn: &Txn, id: SpillId) -> Result<(), storage::Error> {
         match self.check_room() {
             Err(error) if error.is_full() && txn.added_bytes() == 0 => {
-                let pairs = txn.spill_batch(id).operations;
+                let pairs = txn.spill_batch(id).0.operations;
                 let bytes = pairs.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len)).sum();
                 // The keys are neighbours, and are written twice: now, and to discard them.
                 self.require_room(2 * self.storage.cost().of(1, bytes) + RESERVE_AFTER_REMOVALS)
@@ -207,7 +220,8 @@ impl<S: Storage> Store<S> {
         if self.spills.unfinished.is_some() { self.applied } else { Version::MAX }
     }
 
-    /// Like [`Store::validate`], for the spilled part of a transaction. It holds no lock between two chunks.
+    /// Like [`Store::validate`], for the spilled part of a transaction. It holds no lock between two chunks. It ends early
+    /// if the reader is cancelled, and its verdict then means nothing.
     pub(crate) fn validate_spilled(reader: Reader<'_, S>, spilled: &Spilled) -> Result<Result<(), Conflict>, Error> {
         for mut rest in reader.with(|store| store.ranges_to_validate(spilled.id, reader.at)) {
             while let Some(uses) = reader.with(|store| store.next_uses(spilled, &mut rest))? {
@@ -217,6 +231,10 @@ impl<S: Storage> Store<S> {
                         Some(version) if was_read => return Ok(Err(Conflict::Read { key, version })),
                         _ => {}
                     }
+                }
+                reader.pause();
+                if reader.cancelled().is_some_and(|cancelled| cancelled.load(Ordering::Relaxed)) {
+                    return Ok(Ok(()));
                 }
             }
         }
@@ -332,7 +350,10 @@ impl<S: Storage> Store<S> {
 
     fn remove_step(&mut self, id: SpillId) -> Result<(), Error> {
         let (mut batch, mut size) = (Batch::default(), 0);
-        for pair in self.storage.scan(prefix_range(&id.prefix())) {
+        for pair in [id.prefix(), of_bundle(id.prefix())]
+            .into_iter()
+            .flat_map(|prefix| self.storage.scan(prefix_range(&prefix)))
+        {
             let (key, value) = pair?;
             size += key.len() + value.len();
             batch.delete(key);

@@ -7,6 +7,7 @@ use std::ops::Bound;
 
 use super::{Part, Store};
 use crate::checks::shadow::ExpectedCommit;
+use crate::spill::bundles::{Found, Pairs};
 use crate::spill::{Spilled, Use};
 use crate::{Change, Commit, Error, StageId, Txn, Version};
 use engine_storage::{Batch, KeyRange, Storage};
@@ -121,10 +122,10 @@ impl<S: Storage> Store<S> {
         let Some((spilled, rest)) = &mut outgoing.spilled else { return Ok(None) };
         self.check_spilled_here(spilled, outgoing.snapshot)?;
         let (mut taken, mut uses, mut size) = (Batch::default(), Vec::from_iter(outgoing.unfinished.take()), 0);
-        for pair in self.storage.scan(rest.clone()) {
-            let (key, value) = pair?;
+        let (mut pairs, mut last) = (Pairs::new(&self.storage, spilled.id, rest.clone(), false), Vec::new());
+        while let Some(Found { pair: (key, value), ends }) = pairs.next()? {
             size += key.len() + value.len();
-            let later = spilled.use_of(&key, value)?;
+            let later = spilled.use_of(key, value)?;
             match uses.last_mut() {
                 Some(earlier) if earlier.key == later.key => {
                     earlier.change = later.change.or(earlier.change.take());
@@ -132,16 +133,18 @@ impl<S: Storage> Store<S> {
                 }
                 _ => uses.push(later),
             }
-            taken.delete(key);
+            taken.operations.extend(ends.map(|stored| (stored.to_vec(), None)));
+            key.clone_into(&mut last);
             if size >= bytes {
                 break;
             }
         }
-        let Some((last, _)) = taken.operations.last() else {
+        drop(pairs);
+        if last.is_empty() {
             outgoing.spilled = None;
             return Ok(Some(uses).filter(|uses| !uses.is_empty()));
-        };
-        rest.0 = Bound::Excluded(last.clone());
+        }
+        rest.0 = Bound::Excluded(last);
         if size >= bytes {
             outgoing.unfinished = uses.pop();
         }

@@ -290,6 +290,7 @@ fn transactions_that_spill_behave_as_the_model() {
     check!().with_type::<(u8, Vec<(u8, Key, Limits)>)>().with_iterations(effort::scaled(3_000)).for_each(
         |(first, rounds)| {
             spill::CHUNK.set(1 + usize::from(*first));
+            spill::bundles::BUNDLE.set(1 + usize::from(*first) % 3 * 40);
             let begin = Step::Begin { serializable: first % 2 == 0, age: 0 };
             let mut steps = vec![begin.clone()];
             for (value, key, limits) in rounds.iter().cloned() {

@@ -250,6 +250,24 @@ fn the_parts_of_a_spilled_transaction_are_its_last_writes() {
 }
 
 #[test]
+fn ascending_writes_spill_in_bundles_unless_they_are_large() {
+    crate::spill::bundles::BUNDLE.set(1 << 20);
+    let mut store = Store::new(Memory::new()).unwrap();
+    let mut txn = Txn::new(0, Isolation::Snapshot, false);
+    let pair = |number: u8| (vec![7, number], vec![number; if number == 3 { 70_000 } else { 1 }]);
+    (1..=5).map(pair).for_each(|(key, value)| View::new(&store, &mut txn).set(key, value).unwrap());
+    store.spill(&mut txn).unwrap();
+    let stored: Vec<_> = store.storage().scan(ALL).map(Result::unwrap).filter(|(key, _)| key[0] >= 2).collect();
+    assert_eq!(stored.len(), 3, "a single pair, and a bundle on each side of it");
+    // The undo of a commit reads this format after a crash.
+    let key = |space: u8, number: u8| [space, 0, 0, 0, 0, 0, 0, 0, 0, 7, number, 0, 0, 0, 0, 0, 0, 0, 0, 0, number];
+    let packed = |number: u8| [&[0, 21, 0, 2], &key(2, number)[..], &[number, 1]].concat();
+    assert_eq!(stored[1], (key(3, 2).to_vec(), [packed(1), packed(2)].concat()));
+    let view = View::new(&store, &mut txn);
+    assert!(view.scan(ALL, crate::Read::Data).unwrap().rev().map(Result::unwrap).eq((1..=5).rev().map(pair)));
+}
+
+#[test]
 fn a_spill_that_fails_halfway_leaves_no_write_behind() {
     engine_base::knob::all().into_iter().find(|knob| knob.name == "mvcc.spill_chunk").unwrap().set(1);
     let disk = engine_testing::faulty::FaultyDisk::default();
@@ -258,7 +276,8 @@ fn a_spill_that_fails_halfway_leaves_no_write_behind() {
     let mut txn = Txn::new(0, Isolation::Snapshot, false);
     View::new(&store, &mut txn).set(key(0), vec![1]).unwrap();
     let savepoint = txn.savepoint();
-    (1..4).for_each(|number| View::new(&store, &mut txn).set(key(number), vec![1]).unwrap());
+    // They end two bundles, and begin a third one.
+    (1..4).for_each(|number| View::new(&store, &mut txn).set(key(number), vec![1; 50]).unwrap());
     let mut spilling = crate::store::Spilling::of(&txn);
     (0..2).for_each(|_| assert!(store.spill_step(&mut txn, &mut spilling).unwrap()));
     disk.limit_space(0);

@@ -99,7 +99,7 @@ impl Txn {
         let in_memory = shadow.latest().filter(|(_, write)| write.number > self.spilled_count());
         let expected: Vec<_> = in_memory.map(|(key, write)| (key, write.value)).collect();
         let found: Vec<_> =
-            self.writes.iter().map(|(key, value)| (key, value.as_deref().map(crc32fast::hash))).collect();
+            self.writes.iter().map(|(key, value)| (&**key, value.as_deref().map(crc32fast::hash))).collect();
         assert_eq!(found, expected, "the write buffer differs from the writes");
         assert_eq!(self.has_writes(), !shadow.writes.is_empty(), "whether a transaction has writes");
         if self.has_written_only_rows() {

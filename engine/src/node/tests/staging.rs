@@ -59,7 +59,11 @@ fn a_transaction_is_not_limited_by_the_size_of_an_entry() {
     }
     assert_eq!(count(&mut clients, 1), Value::Integer(400));
     let store = clients.cluster.node(1).unwrap().machine().store();
-    assert_eq!(store.storage().scan_keys(prefix_range(&[2])).count(), 0, "spilled writes are left");
+    assert_eq!(
+        [2, 3].map(|space| store.storage().scan_keys(prefix_range(&[space])).count()),
+        [0; 2],
+        "spilled writes are left"
+    );
 }
 
 #[test]
@@ -134,6 +138,14 @@ fn a_commit_can_be_cancelled_until_its_last_part() {
 
 #[test]
 fn a_large_statement_keeps_to_the_memory_of_a_transaction() {
+    // One lock stands for all rows of an upsert. A load locks only its first ones.
+    check_memory_of(&format!("{LOAD} ON CONFLICT DO NOTHING"), 10);
+    check_memory_of(LOAD, 70);
+}
+
+fn check_memory_of(sql: &str, most_locks: usize) {
+    // Without bundles, each spilled row is a key.
+    knob::all().into_iter().find(|knob| knob.name == "mvcc.spill_run").unwrap().set(1_000);
     let mut cluster = Cluster::new(1);
     let (steps_at_once, commit_part_bytes, transaction_memory, locking) = (10, 1_000, 30_000, Locking::On);
     cluster.gateway =
@@ -141,12 +153,14 @@ fn a_large_statement_keeps_to_the_memory_of_a_transaction() {
     let mut clients = Clients::of(cluster);
     clients.execute(0, "CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)", 1, false).unwrap();
     clients.execute(0, "BEGIN", 2, true).unwrap();
-    clients.execute(0, LOAD, 2, true).unwrap();
+    clients.execute(0, sql, 2, true).unwrap();
     assert!(keys(&clients) > 450, "at most 50 rows are in memory");
-    let Ok(Output::Select { rows, .. }) = clients.execute(0, "SELECT count(*) < 10 FROM pg_locks", 2, true) else {
+    let Ok(Output::Select { rows, .. }) =
+        clients.execute(0, &format!("SELECT count(*) < {most_locks} FROM pg_locks"), 2, true)
+    else {
         panic!("the locks cannot be counted")
     };
-    assert_eq!(rows, [[true.into()]], "one lock stands for all rows");
+    assert_eq!(rows, [[true.into()]], "the locks of {sql}");
     clients.execute(0, "COMMIT", 2, true).unwrap();
     assert_eq!(count(&mut clients, 1), Value::Integer(500));
 }

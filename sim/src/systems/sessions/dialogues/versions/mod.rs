@@ -28,13 +28,15 @@ use crate::systems::store::swarm::Swarm;
 
 const TURNS_PER_STEP: usize = 100;
 
-const KNOBS: [(&str, &[usize]); 9] = [
+const KNOBS: [(&str, &[usize]); 11] = [
     ("mvcc.recent_keys", &[0, 2, 3, 4, 6, 12, 1_000]),
     ("mvcc.sweep_batch", &[1, 3, 1_000]),
     ("mvcc.sweep_step", &[16, 17, 19, 1_000]),
     ("mvcc.gap_misses", &[1, 1, 2]),
     ("mvcc.long_scan", &[0, 3, 128]),
     ("mvcc.write_buffer", &[400, 1 << 20, 1 << 20, 1 << 20, 1 << 20]),
+    ("mvcc.spill_run", &[2, 2, 3, 1_000]),
+    ("mvcc.spill_bundle", &[1, 60, 1_000]),
     ("locks.unindexed", &[0, 2, 5, 24]),
     ("locks.memory", &[1 << 20]),
     ("check.skip", &[0, 1, 1, 1, 1, 1]),

@@ -64,7 +64,7 @@ impl Round<'_> {
         self.request(session, Body::Execute { sql, params: Vec::new(), transaction, begun: true, retry: false });
         while self.cluster.deliver() {}
         self.cluster.events.drain(..).find_map(|event| match event {
-            Event::Reply(reply) => Some(reply.body),
+            Event::Reply(reply) => Some(reply.body.clone()),
             Event::Commit { .. } => None,
         })
     }
