@@ -113,7 +113,7 @@ impl<'a, S: Storage> Visible<'a, S> {
             return Ok(false);
         }
         let found = if self.reverse {
-            self.reader.find(&self.high, true)?
+            self.reader.find_range_back(&self.low, &self.high)?
         } else {
             self.reader.find_range(&self.low, &self.high, self.expected)?
         };

@@ -86,9 +86,9 @@ impl<'a, S: Storage> Reader<'a, S> {
         }
     }
 
-    /// Finds a version by its storage key, as [`Storage::find`] does.
-    pub fn find(self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
-        self.look(|store| Ok(store.storage().find(key, reverse)?))
+    /// See [`Storage::find_range_back`].
+    pub fn find_range_back(self, first: &[u8], last: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        self.look(|store| Ok(store.storage().find_range_back(first, last)?))
     }
 
     /// See [`Storage::find_range`].

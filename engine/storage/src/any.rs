@@ -111,6 +111,16 @@ macro_rules! any_storage {
                 result
             }
 
+            fn find_range_back(&self, first: &[u8], last: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+                let result = match self {
+                    $(Self::$Engine(store) => store.find_range_back(first, last),)*
+                };
+                if let (Some(model), Ok(found)) = (self.model(), &result) {
+                    model.check_find(last, true, found.as_ref());
+                }
+                result
+            }
+
             fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.key_after(key, bytes),)*

@@ -128,6 +128,11 @@ pub trait Storage {
     fn find_range(&self, first: &[u8], _last: &[u8], _pairs: usize) -> Result<Option<(Block, usize)>, Error> {
         self.find(first, false)
     }
+    /// Like [`Storage::find`] backwards from `last`, for a caller that stops before `first`.
+    #[doc(hidden)]
+    fn find_range_back(&self, _first: &[u8], last: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        self.find(last, true)
+    }
     /// A key that the store has or had, with about so many bytes of pairs between `key` and itself. `None` if there are
     /// fewer, or if the store would have to read them. Parallel queries divide their tables at such keys.
     #[doc(hidden)]

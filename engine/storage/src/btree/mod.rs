@@ -541,6 +541,16 @@ impl<D: Disk> Storage for BTree<D> {
         Ok(Some((ranges::block(&leaf, position..end, &following, last), 0)))
     }
 
+    fn find_range_back(&self, first: &[u8], last: &[u8]) -> Result<Option<(Block, usize)>, Error> {
+        let Some((leaf, position)) = self.seek(Access::Scan, Cut::After(last), true)? else { return Ok(None) };
+        // A pair before `first` comes along, and tells the caller that its range has ended.
+        let start = leaf.locate(first).0.saturating_sub(1).min(position);
+        if !(start..=position).all(|position| leaf.is_whole(position)) {
+            return self.find(last, true);
+        }
+        Ok(Some((ranges::block(&leaf, start..position + 1, &[], last), position - start)))
+    }
+
     fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
         self.read(Access::Scan, |pages| ranges::key_after(pages, key, (bytes / self.page_size()).max(1)))
     }

@@ -322,6 +322,15 @@ impl Page {
         (from, false)
     }
 
+    /// Whether a short key lies between the key at a position, which is included, and the next one. False without both.
+    #[inline]
+    pub fn encloses(&self, position: usize, key: &[u8]) -> bool {
+        let has_both = position >= self.first_key() && position + 1 < self.count();
+        let Some(rest) = key.strip_prefix(self.prefix()).filter(|_| has_both) else { return false };
+        let is_reached = |position| compare(suffix(self.cell_bytes(position)), rest).is_le();
+        key.len() < stored(self.size()) && is_reached(position) && !is_reached(position + 1)
+    }
+
     /// Whether an insertion here continues a run of ascending keys.
     pub fn continues(&self, position: usize) -> bool {
         position > 0 && position == self.field(LAST) + 1

@@ -26,8 +26,8 @@ knob! {
 pub(super) struct Pooled<'p> {
     pool: &'p Pool,
     access: Access,
-    /// The lowest branch of the last search. The next key is often a neighbour.
-    last_branch: Option<&'p Page>,
+    /// The lowest branch of the last search, and the position of its leaf there. The next key is often a neighbour.
+    last_branch: Option<(&'p Page, usize)>,
     /// The pages that it has used.
     hits: u64,
 }
@@ -67,12 +67,13 @@ impl<'p> Pooled<'p> {
     fn descend(&mut self, cut: Cut<'_>) -> Option<PageNo> {
         // The keys from that of a child on are in the child.
         let cut = if let Cut::Before(key) = cut { Cut::After(key) } else { cut };
-        // Only the branches above know where its first child begins, and where its last child ends.
-        if let Some(branch) = self.last_branch
-            && let before = count_before(branch, cut)?
-            && (2..branch.count()).contains(&before)
-        {
-            return Some(branch.cell(before - 1).child());
+        if let (Some((branch, last)), Cut::After(key)) = (self.last_branch, cut) {
+            let position = if branch.encloses(last, key) { last } else { count_before(branch, cut)? - 1 };
+            // Only the branches above know where its first child begins, and where its last child ends.
+            if (1..branch.count() - 1).contains(&position) {
+                self.last_branch = Some((branch, position));
+                return Some(branch.cell(position).child());
+            }
         }
         let mut branch = self.page(ROOT).filter(|root| is_node(root, root.level()))?;
         if branch.level() == 0 {
@@ -81,9 +82,10 @@ impl<'p> Pooled<'p> {
             return Some(ROOT);
         }
         loop {
-            let child = branch.cell(count_before(branch, cut)? - 1).child();
+            let position = count_before(branch, cut)? - 1;
+            let child = branch.cell(position).child();
             if branch.level() == 1 {
-                self.last_branch = Some(branch);
+                self.last_branch = Some((branch, position));
                 return Some(child);
             }
             branch = self.page(child).filter(|page| is_node(page, branch.level() - 1))?;
