@@ -21,6 +21,7 @@ use crate::failure::Failure;
 use crate::guard::Patience;
 use crate::message::{Backend, Frontend, Status};
 use crate::monitor::Watch;
+use crate::repeated::{Repeated, SentIn};
 use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::session::Session;
@@ -35,11 +36,19 @@ pub struct Conversation<'w> {
     pub portals: BTreeMap<String, Box<Portal>>,
     /// The savepoints of the open transaction, the oldest first.
     pub savepoints: Vec<String>,
+    pub repeated: Repeated,
 }
 
 impl<'w> Conversation<'w> {
     pub fn new(wire: &'w mut Wire, session: Session) -> Self {
-        Self { wire, session, statements: BTreeMap::new(), portals: BTreeMap::new(), savepoints: Vec::new() }
+        Self {
+            wire,
+            session,
+            statements: BTreeMap::new(),
+            portals: BTreeMap::new(),
+            savepoints: Vec::new(),
+            repeated: Repeated::new(),
+        }
     }
 
     /// Serves the client until it leaves.
@@ -176,8 +185,16 @@ impl<'w> Conversation<'w> {
     async fn query(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let text = &self.wire.sql(bytes)?;
         // Parse all of them first, so that none runs if there is a syntax error.
-        let commands = self.session.port.parse(text, commands_of).await?;
-        let commands = commands.inspect_err(|_| self.watch(|watch, status| watch.reject(text, status)))?;
+        let commands = if let Some(known) = self.repeated.get(SentIn::Query, text) {
+            vec![known]
+        } else {
+            let commands = self.session.port.parse(text, commands_of).await?;
+            let commands = commands.inspect_err(|_| self.watch(|watch, status| watch.reject(text, status)))?;
+            if let [(command, place)] = &commands[..] {
+                self.repeated.offer(SentIn::Query, text, command, place.clone());
+            }
+            commands
+        };
         let is_solitary =
             |(command, _): &(Command, _)| matches!(command, Command::Statement(one) if one.refuses_transaction);
         if commands.len() > 1 && commands.iter().any(is_solitary) {

@@ -18,6 +18,7 @@ use crate::cursor::Cursor;
 use crate::failure::Failure;
 use crate::message::{Backend, Bind, Frontend, Target};
 use crate::parsing::size_of_tree;
+use crate::repeated::SentIn;
 use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::stream::{size_of_output, size_of_rows};
@@ -129,9 +130,15 @@ impl Conversation<'_> {
 
     async fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
         let query = self.wire.sql(sql)?;
-        let command = self.session.port.parse(&query, Command::parse).await?;
-        let command = command.map_err(|error| Report::from(error).within(&query, &query));
-        let command = command.inspect_err(|_| self.watch(|watch, status| watch.reject(&query, status)))?;
+        let command = if let Some((known, _)) = self.repeated.get(SentIn::Parse, &query) {
+            known
+        } else {
+            let command = self.session.port.parse(&query, Command::parse).await?;
+            let command = command.map_err(|error| Report::from(error).within(&query, &query));
+            let command = command.inspect_err(|_| self.watch(|watch, status| watch.reject(&query, status)))?;
+            self.repeated.offer(SentIn::Parse, &query, &command, 0..query.len());
+            command
+        };
         self.add_prepared(name, query.into(), command, oids)?;
         self.wire.put(&Backend::ParseComplete)
     }

@@ -9,7 +9,7 @@
 //! | host | `connection`, `port`, `call` | turns the `async` functions below into a state machine |
 //! | protocol | `startup`, `conversation`, `extended`, `notify` | answers the messages of the client |
 //! | access | `guard`, `login`, `scram` | decides who gets a session |
-//! | statements | `command`, `prepare`, `cursor`, `marks`, `copy` | PREPARE, cursors and COPY, which become plain statements |
+//! | statements | `command`, `repeated`, `prepare`, `cursor`, `marks`, `copy` | PREPARE, cursors and COPY, which become plain statements |
 //! | session | `session`, `stream`, `rows`, `client` | implicit transactions, results in parts, and the numbers of requests |
 //! | observation | [`monitor`] | what sessions do, for views, logs and metrics |
 //! | bytes | [`message`], `wire`, `value`, `binary`, `encoding` | messages, values and character sets |
@@ -45,6 +45,7 @@ mod options;
 mod parsing;
 mod port;
 mod prepare;
+mod repeated;
 mod report;
 mod rows;
 mod scram;

@@ -145,7 +145,8 @@ impl Formats {
 
     /// Writes a row of a result.
     pub fn encode(&self, columns: &[Column], row: &[Value]) -> Result<Row, Failure> {
-        let mut data = BytesMut::new();
+        // Enough for most rows.
+        let mut data = BytesMut::with_capacity(24 * row.len());
         for (position, (value, column)) in row.iter().zip(columns).enumerate() {
             match self.is_binary(position).then(|| self.datatype(position, column)) {
                 None => binary::framed(value, &mut data, |data| binary::write_text(value, data)),

@@ -96,7 +96,7 @@ pub mod types;
 #[doc(hidden)]
 pub use cache::usage::StatementEnd;
 #[doc(hidden)]
-pub use cache::{ClockCache, QueryCaches};
+pub use cache::{ClockCache, Doorkeeper, QueryCaches};
 #[doc(hidden)]
 pub use catalog::prepare_password;
 #[doc(hidden)]

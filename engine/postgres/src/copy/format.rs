@@ -228,7 +228,7 @@ impl Format {
     }
 
     fn read_csv(&self, line: &[u8], (quote, escape): (u8, u8)) -> Result<Row, &'static str> {
-        let (mut row, mut field) = (Vec::new(), Vec::new());
+        let (mut row, mut field) = (Vec::with_capacity(self.fields.len()), Vec::with_capacity(line.len()));
         // Whether the field has quotes, and whether the present character stands between them.
         let (mut has_quotes, mut quoted) = (false, false);
         let mut bytes = line.iter().copied().peekable();

@@ -75,7 +75,7 @@ impl<K: Ord + Clone, V> ClockCache<K, V> {
         assert_eq!(self.queue.len(), self.entries.len(), "the queue of a cache does not have each entry once");
     }
 
-    pub(crate) fn values(&self) -> impl ExactSizeIterator<Item = &V> {
+    pub fn values(&self) -> impl ExactSizeIterator<Item = &V> {
         self.entries.values().map(|entry| &entry.value)
     }
 

@@ -3,11 +3,13 @@
 //! All of it is in memory, bounded, and unknown to other nodes. None of it changes a result.
 
 mod clock;
+mod doorkeeper;
 pub(crate) mod results;
 pub(crate) mod usage;
 pub(crate) mod workload;
 
 pub use clock::ClockCache;
+pub use doorkeeper::Doorkeeper;
 
 #[derive(Default)]
 pub struct QueryCaches {
