@@ -185,7 +185,12 @@ impl Aggregation<'_, '_> {
                     .chain([is_known])
                     .reduce(|a, b| Expr::Binary(Binary::And, Box::new(a), Box::new(b)));
                 let of = value.datatype;
-                let values = self.in_order(value)?;
+                // Numbers keep their order as floats, so these need no row with a key.
+                let values = if is_float && key.datatype.is_some_and(DataType::is_number) {
+                    built_in("in order", [self.collect(value)?, self.directions()])?
+                } else {
+                    self.in_order(value)?
+                };
                 let many =
                     values.datatype.filter(|_| args.iter().any(|arg| arg.datatype.is_some_and(DataType::is_array)));
                 let fraction = args

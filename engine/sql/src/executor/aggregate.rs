@@ -436,7 +436,9 @@ impl Operator for SortedAggregate<'_> {
         let mut batch = Batch::new(self.aggregate.groups.len() + self.aggregate.calls.len());
         while !self.done && batch.len() < want {
             if self.next == self.rows.len() {
-                let input = self.input.next(outer, WANTED.get())?;
+                // Below a LIMIT, a few rows may be enough.
+                let guess = want.saturating_mul(4).max(self.rows.len() + self.rows.len() / 2);
+                let input = self.input.next(outer, WANTED.get().min(guess))?;
                 let Some(input) = input else {
                     self.done = true;
                     if self.current.is_none() && self.aggregate.groups.is_empty() {

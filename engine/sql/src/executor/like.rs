@@ -40,6 +40,13 @@ fn like(
 /// Matches greedily, and backtracks only to the last `%`: an earlier one has already matched as little as possible, and
 /// giving it more would only leave less for the rest.
 fn matches(ctx: &Context<'_>, text: &str, pattern: &str, escape: Option<char>) -> Result<bool, Failure> {
+    // The pattern of a search box, which mostly comes as a parameter.
+    if let Some(part) = pattern.strip_prefix('%').and_then(|rest| rest.strip_suffix('%'))
+        && escape != Some('%')
+        && !part.contains(|c| matches!(c, '%' | '_') || Some(c) == escape)
+    {
+        return Ok(text.contains(part));
+    }
     // The rest of the text and of the pattern after the last `%`, to retry one character later.
     let (mut text, mut parts) = (text.chars(), Parts { chars: pattern.chars(), escape });
     let mut retry: Option<(std::str::Chars<'_>, Parts<'_>)> = None;

@@ -139,6 +139,11 @@ trait Operator {
         self.streamed_input().expect("the pipeline could be divided").confine(keys, tables);
     }
 
+    /// Passes over up to `count` rows without making them, and returns how many. It comes before the first pull.
+    fn skip(&mut self, _outer: Option<&Outer<'_>>, _count: usize) -> Result<usize, Failure> {
+        Ok(0)
+    }
+
     /// Tells that the caller reads all rows, so the first batches need not be small.
     fn expect_all(&mut self) {}
 

@@ -181,6 +181,10 @@ impl<'a> Project<'a> {
         });
         Self { ctx, input, moved: moved.collect(), exprs, pending: None, compiled: Vec::new() }
     }
+
+    fn only_moves(&self) -> bool {
+        self.moved.iter().all(Option::is_some)
+    }
 }
 
 fn reads_columns(expr: &Expr) -> bool {
@@ -188,6 +192,16 @@ fn reads_columns(expr: &Expr) -> bool {
 }
 
 impl Operator for Project<'_> {
+    fn restart(&mut self) -> bool {
+        self.pending = None;
+        self.only_moves() && self.input.restart()
+    }
+
+    fn skip(&mut self, outer: Option<&Outer<'_>>, count: usize) -> Result<usize, Failure> {
+        // An expression could fail for one of these rows, or have an effect.
+        if self.only_moves() { self.input.skip(outer, count) } else { Ok(0) }
+    }
+
     fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
         Some(&mut *self.input)
     }
@@ -212,7 +226,7 @@ impl Operator for Project<'_> {
         let end = input.len().min(start + want);
         self.ctx.step(end - start)?;
         self.ctx.operate((end - start) * self.exprs.len())?;
-        if end - start == input.len() && self.moved.iter().all(Option::is_some) {
+        if end - start == input.len() && self.only_moves() {
             return Ok(Some(input.select(self.moved.iter().map(|column| column.expect("each one is moved")))));
         }
         let env = Env::new(self.ctx, outer);
@@ -310,6 +324,11 @@ pub(super) fn count(expr: &Expr, env: Env<'_>, state: SqlState) -> Result<Option
 }
 
 impl Operator for Limit<'_> {
+    fn restart(&mut self) -> bool {
+        self.left = None;
+        self.input.restart()
+    }
+
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let (mut skip, mut take) = if let Some(left) = self.left {
             left
@@ -317,7 +336,8 @@ impl Operator for Limit<'_> {
             let env = Env::new(self.ctx, outer);
             let skip = self.offset.map(|expr| count(expr, env, SqlState::INVALID_OFFSET)).transpose()?.flatten();
             let take = self.most.map(|expr| count(expr, env, SqlState::INVALID_LIMIT)).transpose()?.flatten();
-            (skip.unwrap_or(0), take.unwrap_or(usize::MAX))
+            let (skip, take) = (skip.unwrap_or(0), take.unwrap_or(usize::MAX));
+            (if skip > 0 && take > 0 { skip - self.input.skip(outer, skip)? } else { skip }, take)
         };
         while take > 0 {
             // The input has to produce the skipped rows too.

@@ -86,7 +86,8 @@ impl<'a> Scan<'a> {
             _ => Source::Row(Box::new(Stored::new(scan, ctx))),
         };
         let row_key = scan.columns.iter().position(|&column| column == scan.table.columns.len());
-        let with_key = way.index.is_some() || row_key.is_some();
+        let only_counts = scan.access.only && scan.columns.is_empty();
+        let with_key = way.index.is_some() && !only_counts || row_key.is_some();
         let txn = ctx.txn()?;
         Ok(Self {
             ctx,
@@ -111,6 +112,20 @@ impl<'a> Scan<'a> {
     /// Allows the scan to leave out what this operator does not read.
     pub fn read_by(self, consumer: Option<&'a algebra::Node>) -> Self {
         Self { consumer, ..self }
+    }
+
+    /// Finds the places to read, unless that has happened.
+    fn begin(&mut self, env: Env<'_>) -> Result<(), Failure> {
+        if self.places.is_none() {
+            // `places` is a stack: the next one is popped from its end.
+            let mut places = self.way.places(&self.plan.access.ranges, env)?;
+            if !self.plan.reverse {
+                places.reverse();
+            }
+            self.places = Some(places);
+            self.counter.scans += 1;
+        }
+        Ok(())
     }
 
     /// Whether the current range has rows left.
@@ -180,12 +195,18 @@ impl<'a> Scan<'a> {
         (key, value): Lent<'_>,
         row: &mut [Value],
     ) -> Result<(), Failure> {
+        if row.is_empty() {
+            return Ok(());
+        }
         let mut rest = self.way.values_in(key)?;
         for (descending, slot) in values {
             match slot {
                 Some(slot) => row[*slot] = keys::decode(&mut rest, *descending)?,
                 None => keys::skip(&mut rest, *descending)?,
             }
+        }
+        if by_key.is_empty() && self.row_key.is_none() {
+            return Ok(());
         }
         // An entry of a unique index has the row's key as its value, any other entry at the end of its own key.
         let mut rest = self.way.table.row_key_in(index, rest, value)?;
@@ -242,7 +263,13 @@ impl<'a> Scan<'a> {
             self.read_listed(size - batch.len(), |scan, (key, value)| scan.add(key, value, batch, env))?;
             return Ok(true);
         }
-        let Some(Place::Range(range)) = self.places.as_mut().and_then(Vec::pop) else { return Ok(false) };
+        self.open_range()
+    }
+
+    /// Returns false unless the next place is a range.
+    fn open_range(&mut self) -> Result<bool, Failure> {
+        let next = self.places.as_mut().and_then(|places| places.pop_if(|place| place.key().is_none()));
+        let Some(Place::Range(range)) = next else { return Ok(false) };
         self.cursor = Some(self.txn.cursor(range, self.plan.reverse, self.ctx.read())?);
         Ok(true)
     }
@@ -295,10 +322,10 @@ impl Source {
     fn keys(way: &Way<'_>, columns: &[usize]) -> Result<Self, Failure> {
         let slot = |column: usize| columns.iter().position(|&wanted| wanted == column);
         let by = &way.columns;
-        let values: Vec<_> = by.iter().map(|by| (by.descending, slot(by.column))).collect();
+        let mut values: Vec<_> = by.iter().map(|by| (by.descending, slot(by.column))).collect();
         // Columns of the row's key that the index has too are read from the indexed values.
         let in_index = |column: usize| by.iter().any(|by| by.column == column);
-        let row: Vec<_> =
+        let mut row: Vec<_> =
             way.table.primary_key.iter().map(|&column| if in_index(column) { None } else { slot(column) }).collect();
         let found = values.iter().filter_map(|(_, slot)| *slot).chain(row.iter().filter_map(|slot| *slot)).count();
         let wanted = columns.iter().filter(|&&column| column < way.table.columns.len()).count();
@@ -307,6 +334,9 @@ impl Source {
                 format!("an index of table {:?} does not have all columns that are read", way.table.qualified_name());
             return Err(Error::new(SqlState::INTERNAL_ERROR, message).into());
         }
+        // Nothing behind the last wanted column has to be read.
+        while row.pop_if(|slot| slot.is_none()).is_some() {}
+        while row.is_empty() && wanted == columns.len() && values.pop_if(|(_, slot)| slot.is_none()).is_some() {}
         Ok(Self::Keys { values, row })
     }
 }
@@ -353,6 +383,28 @@ impl Operator for Scan<'_> {
         self.places = Some(vec![Place::Range(keys.clone())]);
     }
 
+    fn skip(&mut self, outer: Option<&Outer<'_>>, count: usize) -> Result<usize, Failure> {
+        if self.plan.filter.is_some() {
+            return Ok(0);
+        }
+        self.begin(Env::new(self.ctx, outer))?;
+        let mut skipped = 0;
+        while skipped < count && (self.cursor.is_some() || self.open_range()?) {
+            let (cursor, start) = (self.cursor.as_mut().expect("a range is open"), skipped);
+            let end = count.min(start + WANTED.get());
+            let flow = cursor.each(false, &mut |_| {
+                skipped += 1;
+                if skipped < end { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            })?;
+            if flow.is_continue() {
+                self.cursor = None;
+            }
+            self.counter.read += skipped - start;
+            self.ctx.step(skipped - start)?;
+        }
+        Ok(skipped)
+    }
+
     fn expect_all(&mut self) {
         self.size = WANTED.get().min(8 * FIRST.get());
     }
@@ -365,15 +417,7 @@ impl Operator for Scan<'_> {
 
     fn next(&mut self, outer: Option<&Outer<'_>>, want: usize) -> Result<Option<Batch>, Failure> {
         let env = Env::new(self.ctx, outer);
-        if self.places.is_none() {
-            // `places` is a stack: the next one is popped from its end.
-            let mut places = self.way.places(&self.plan.access.ranges, env)?;
-            if !self.plan.reverse {
-                places.reverse();
-            }
-            self.places = Some(places);
-            self.counter.scans += 1;
-        }
+        self.begin(env)?;
         if !self.is_within_range() && self.places.as_ref().is_some_and(Vec::is_empty) {
             return Ok(None);
         }

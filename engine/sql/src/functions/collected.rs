@@ -37,11 +37,20 @@ fn compare(a: &Value, b: &Value, order: &[Value]) -> Ordering {
     orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
 }
 
-/// Sorts rows, and returns the last field of each.
+/// Sorts rows, and returns the last field of each. A float stands for itself.
 fn sorted(rows: &[Value], order: &[Value]) -> Vec<Value> {
+    let descends = matches!(order.first(), Some(Value::Boolean(true)));
+    let as_float =
+        |value: &Value| if let Value::Float(x) = value { Some(if x.is_nan() { x.abs() } else { *x }) } else { None };
+    if let Some(mut floats) = rows.iter().map(as_float).collect::<Option<Vec<_>>>() {
+        floats.sort_unstable_by(f64::total_cmp);
+        if descends {
+            floats.reverse();
+        }
+        return floats.into_iter().map(Value::float).collect();
+    }
     // With its first key beside it, a row is visited only for a tie. Each visit is a miss of the processor's cache.
     let mut rows: Vec<(Value, &Value)> = rows.iter().map(|row| (row.parts().first().cloned().into(), row)).collect();
-    let descends = matches!(order.first(), Some(Value::Boolean(true)));
     rows.sort_by(|(a, row), (b, other)| match a.compare(b).filter(|_| !order.is_empty()) {
         Some(first) if first.is_ne() || order.len() == 2 => {
             if descends {

@@ -31,7 +31,8 @@ const OTHER: u8 = 0xff;
 
 /// Encodes a row. Negative zero is stored as zero.
 pub fn encode(row: &[Value]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(2 + 9 * row.len());
+    let usual_size = |value: &Value| if let Value::Text(text) = value { 4 + text.len() } else { 9 };
+    let mut bytes = Vec::with_capacity(2 + row.iter().map(usual_size).sum::<usize>());
     length_into(&mut bytes, row.len());
     for value in row {
         match value {

@@ -159,7 +159,7 @@ impl Prepared {
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Planned, Failure> {
-        if params.contains(&Value::Null)
+        if params.iter().any(|param| matches!(param, Value::Null))
             && let Some(planned) = self.plan_for_typed_nulls(params, txn, environment)?
         {
             return Ok(planned);

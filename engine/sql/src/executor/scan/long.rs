@@ -130,8 +130,11 @@ impl<'a> Scan<'a> {
     ) -> Result<(), Failure> {
         if !buffer.has_rows() {
             let room = size - batch.len();
+            // If the filter rejects most rows, the last few of a LIMIT would otherwise be looked up one by one.
+            let ahead = WANTED.get().min(self.looked / 4);
             match (self.way.index, &self.source) {
                 (None, _) => self.fill(buffer)?,
+                (Some(index), Source::Row(_)) if ahead > room => self.fill_through(index, buffer, ahead)?,
                 (Some(_), _) if room < self.ctx.compiles_from() => return self.read_on(batch, size, env),
                 (Some(index), Source::Row(_)) => self.fill_through(index, buffer, room)?,
                 (Some(index), Source::Keys { .. }) => {
@@ -178,7 +181,7 @@ impl<'a> Scan<'a> {
         Ok(rows)
     }
 
-    /// Fills the buffer with the rows behind an index. Each costs a lookup, so it takes no more than the batch has `room` for.
+    /// Fills the buffer with the rows behind an index. Each costs a lookup, so it takes no more than `room`.
     fn fill_through(&mut self, index: &Index, buffer: &mut Buffer<'a>, mut room: usize) -> Result<(), Failure> {
         buffer.clear();
         let mut bytes = 0;

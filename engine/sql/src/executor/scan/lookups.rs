@@ -1,7 +1,7 @@
 //! Reads rows by their keys, many at a time: those that index entries lead to, and those of a list such as `id IN (1, 5, 9)`.
 //!
-//! The store finds a group of keys much faster than each by itself. A scan takes no more keys than it still needs rows, so it reads
-//! the same rows as it would one by one.
+//! The store finds a group of keys much faster than each by itself. The caller limits a group to the rows that it needs, so
+//! that its filter sees the same rows as it would one by one.
 
 use super::{Place, Scan, Source};
 use crate::error::{Error, Failure, SqlState};
