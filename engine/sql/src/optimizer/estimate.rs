@@ -10,6 +10,7 @@ use std::ops::Bound;
 use super::access::conditions_of;
 use super::conjuncts::{equal_columns, is_known, parts, split};
 use super::facts::{ColumnFacts, Facts, Sources, is_unique, origin, origin_in_pair};
+use super::gates::has_unknown_bound;
 use super::ranges::collected_query;
 use super::unnest::{reads_outer, to_columns};
 use crate::algebra::{
@@ -554,7 +555,12 @@ impl Facts<'_> {
         let seeks = if everything { 0.0 } else { lookups * weight::SEEK };
         let is_enabled =
             if everything && scan.access.index.is_none() { self.planner.full_scan } else { self.planner.index_scan };
-        (seeks + looked * fetch) * slowdown(self.rows(&scan.table))
+        let slowdown = slowdown(self.rows(&scan.table));
+        // The first rows wait for memory one by one. Further ones are looked up in groups, and wait together.
+        // The width of an unknown range is a guess, so that gets no such discount.
+        let alone = if scan.access.ranges.iter().any(has_unknown_bound) { looked } else { looked.min(lookups) };
+        (seeks + alone * fetch) * slowdown
+            + (looked - alone) * fetch * slowdown.sqrt()
             + looked * (weight::ROW + filter)
             + penalty(is_enabled)
             + second_run

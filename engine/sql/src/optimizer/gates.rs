@@ -13,31 +13,37 @@
 //! ```
 //!
 //! The look reads only the index, and costs a few percent of the scan that it may save.
+//!
+//! What lies above the scan can depend on the width too. So a gate also chooses between a sort and an index in the wanted order,
+//! and between lookups and a hash join.
 
 use std::ops::Bound;
 
-use super::conjuncts::is_repeatable;
+use super::conjuncts::{has_query, is_repeatable};
 use super::facts::Facts;
+use super::fallible::can_fail;
 use super::ranges::has_unknown_prefix;
 use super::unions::concatenated;
-use crate::algebra::{Access, Expr, KeyRange, Node, Scan, Subquery, SubqueryKind, Unary};
+use crate::algebra::{
+    Access, Expr, Join, JoinMethod, KeyRange, Node, PARTS_OF_OPERATOR, Scan, SortKey, Subquery, SubqueryKind, Unary,
+};
 
 knob! {
     /// If the other path costs less than so many lookups, nothing can be gained.
     FEWEST_ROWS = "optimizer.gated_from", 16, at least 0
 }
 
+/// A larger join is planned only once.
+const MAX_TABLES: usize = 5;
+
+/// For a join, a narrow range has up to so many times the square root of the other table's rows: 900 beside 50,000. It also has
+/// so many times fewer rows than the estimates expect.
+const NARROW: f64 = 4.0;
+
 impl Facts<'_> {
     /// Adds a gated index to the `other` path, which the estimates have chosen, if a range has values that they cannot know.
     pub(super) fn gated(&self, unplanned: &Scan, other: Scan) -> Node {
-        let is_whole = other.access == Access::all();
-        let may_be_wide = |path: &Scan| match &path.access.ranges[..] {
-            [range] => has_unknown_prefix(range) || is_whole && has_unknown_bound(range),
-            _ => false,
-        };
-        let may_gate = self.planner.index_scan && unplanned.filter.iter().all(is_repeatable);
-        let path = self.paths(unplanned).into_iter().filter(|path| may_gate && may_be_wide(path));
-        let path = path.min_by(|a, b| self.looked_at(a).total_cmp(&self.looked_at(b)));
+        let path = self.path_of_unknown_width(unplanned, other.access == Access::all());
         let most = self.way_cost(&other, self.looked_at(&other));
         let other = Node::Scan(Box::new(other));
         let Some(path) = path else { return other };
@@ -47,10 +53,130 @@ impl Facts<'_> {
         if rows < FEWEST_ROWS.get() as f64 {
             return other;
         }
+        either(has_more_rows(&path, rows as i64), Node::Scan(Box::new(path)), other)
+    }
+
+    /// The best path with an unknown prefix of a text, or also one with another unknown bound.
+    fn path_of_unknown_width(&self, unplanned: &Scan, takes_any_bound: bool) -> Option<Scan> {
+        let may_be_wide = |path: &Scan| match &path.access.ranges[..] {
+            [range] => has_unknown_prefix(range) || takes_any_bound && has_unknown_bound(range),
+            _ => false,
+        };
+        let may_gate = self.planner.index_scan && unplanned.filter.iter().all(is_repeatable);
+        let paths = self.paths(unplanned).into_iter().filter(|path| may_gate && may_be_wide(path));
+        paths.min_by(|a, b| self.looked_at(a).total_cmp(&self.looked_at(b)))
+    }
+
+    /// `ordered` has the rows of `input` in the order of `keys`, by another path. If it has given up a range of unknown width,
+    /// a gate brings that back: a narrow range is sorted. `first` is the number of rows that will be read, if known.
+    pub(super) fn gated_order(&self, mut input: Node, ordered: Node, keys: Vec<SortKey>, first: Option<f64>) -> Node {
+        let source = source_of(&mut input);
+        let is_of_unknown_width = |scan: &&Scan| {
+            matches!(&scan.access.ranges[..], [range] if has_unknown_bound(range))
+                && scan.filter.iter().all(is_repeatable)
+        };
+        let Some(path) = narrow_scan(source).filter(is_of_unknown_width).cloned() else { return ordered };
+        // So many rows of the path cost as much as the whole table.
+        let rows = self.rows(&path.table) / (self.way_cost(&path, 1.0) - self.way_cost(&path, 0.0));
+        let mut has_index = false;
+        ordered.for_each_node(&mut |node| has_index |= matches!(node, Node::Scan(scan) if scan.access == path.access));
+        if has_index || !self.planner.sort || !self.planner.index_scan || rows < FEWEST_ROWS.get() as f64 {
+            return ordered;
+        }
+        // With n rows in the range, a sort looks up n, and the ordered path reads first / n of the table.
+        let rows = first.map_or(rows, |first| rows.min((first * rows).sqrt()));
         let is_wide = has_more_rows(&path, rows as i64);
-        let is_narrow = Expr::Unary(Unary::Not, Box::new(is_wide.clone()));
-        let behind = |gate: Expr, input| Node::Filter { input: Box::new(input), predicate: gate.attempted() };
-        concatenated(behind(is_narrow, Node::Scan(Box::new(path))), behind(is_wide, other))
+        *source = Node::Scan(Box::new(path));
+        either(is_wide, Node::Sort { input: Box::new(input), keys, first: None }, ordered)
+    }
+
+    /// Plans a join. If it hashes tables because it takes a range of unknown width to be wide, adds a plan for a narrow one.
+    pub(super) fn gated_join(&self, join: Join) -> Node {
+        let Some((is_wide, narrow)) = self.with_narrow_range(&join) else { return self.join(join) };
+        let wide = self.join(join);
+        if hash_joins(&wide) == 0 {
+            return wide;
+        }
+        let narrow = self.join(narrow);
+        if hash_joins(&narrow) < hash_joins(&wide) { either(is_wide, narrow, wide) } else { wide }
+    }
+
+    /// A gate, and an unplanned join that is right if the range is not wide. Its LIMIT drops no row, but the estimates see it.
+    fn with_narrow_range(&self, join: &Join) -> Option<(Expr, Join)> {
+        let mut scans = Vec::new();
+        scans_of(join, &mut scans)?;
+        let (nth, path) =
+            scans.iter().enumerate().find_map(|(nth, scan)| Some((nth, self.path_of_unknown_width(scan, true)?)))?;
+        let others = scans.iter().enumerate().filter(|(other, _)| *other != nth);
+        let rows = others.map(|(_, scan)| self.rows(&scan.table)).fold(0.0, f64::max).sqrt() * NARROW;
+        let rows = rows.min(self.looked_at(&path) / NARROW);
+        let (mut narrow, mut size) = (Node::Join(Box::new(join.clone())), 2 * scans.len() * PARTS_OF_OPERATOR);
+        narrow.walk(0, &mut |_, _| size += 1);
+        if rows < FEWEST_ROWS.get() as f64 || !self.budget.reserve(size) {
+            return None;
+        }
+        let (is_wide, limit) = (has_more_rows(&path, rows as i64), Some(Expr::Constant((rows as i64).into())));
+        *leaves_of(&mut narrow)[nth] = Node::Limit { input: Box::new(Node::Scan(Box::new(path))), offset: None, limit };
+        let Node::Join(narrow) = narrow else { unreachable!("only a leaf has changed") };
+        Some((is_wide, *narrow))
+    }
+}
+
+fn either(is_wide: Expr, narrow: Node, wide: Node) -> Node {
+    let is_narrow = Expr::Unary(Unary::Not, Box::new(is_wide.clone()));
+    let behind = |gate: Expr, input| Node::Filter { input: Box::new(input), predicate: gate.attempted() };
+    concatenated(behind(is_narrow, narrow), behind(is_wide, wide))
+}
+
+/// Appends the tables of an unplanned join. `None` if it has other inputs, or anything else that must not be copied.
+fn scans_of<'j>(join: &'j Join, scans: &mut Vec<&'j Scan>) -> Option<()> {
+    for side in [&join.left, &join.right] {
+        match side {
+            Node::Scan(scan) if scan.access == Access::all() && scan.filter.iter().all(is_repeatable) => {
+                scans.push(scan);
+            }
+            Node::Join(inner) => scans_of(inner, scans)?,
+            _ => return None,
+        }
+    }
+    let is_plain = join.method == JoinMethod::NestedLoop && !join.on.iter().any(|on| can_fail(on) || has_query(on));
+    (is_plain && scans.len() <= MAX_TABLES).then_some(())
+}
+
+fn leaves_of(node: &mut Node) -> Vec<&mut Node> {
+    match node {
+        Node::Join(join) => [&mut join.left, &mut join.right].into_iter().flat_map(leaves_of).collect(),
+        leaf => vec![leaf],
+    }
+}
+
+fn hash_joins(plan: &Node) -> usize {
+    let mut count = 0;
+    plan.for_each_node(&mut |node| {
+        count += usize::from(matches!(node, Node::Join(join) if matches!(join.method, JoinMethod::Hash { .. })));
+    });
+    count
+}
+
+/// What is below the projections and filters that a plan begins with, as far as they can be copied.
+fn source_of(node: &mut Node) -> &mut Node {
+    let mut passes = matches!(node, Node::Project { .. } | Node::Filter { .. });
+    node.for_each_expr(&mut |expr| passes = passes && !expr.has_effects() && !has_query(expr));
+    if !passes {
+        return node;
+    }
+    let (Node::Project { input, .. } | Node::Filter { input, .. }) = node else { unreachable!("it passes") };
+    source_of(input)
+}
+
+/// A single scan, or the one for a narrow range in what [`Facts::gated`] has made.
+fn narrow_scan(node: &Node) -> Option<&Scan> {
+    match node {
+        Node::Scan(scan) => Some(scan),
+        Node::Set { left, .. } if let (Some(_), Node::Filter { input, .. }) = (wide_scan(node), &**left) => {
+            narrow_scan(input)
+        }
+        _ => None,
     }
 }
 

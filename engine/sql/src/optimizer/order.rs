@@ -194,7 +194,7 @@ impl Facts<'_> {
             .filter_map(arranged)
             .min_by(|a, b| a.0.total_cmp(&b.0));
         if let Some((_, other)) = best.filter(|(cost, _)| *cost <= most) {
-            return other;
+            return self.gated_order(input, other, keys, first);
         }
         Node::Sort { input: Box::new(input), keys, first: None }
     }

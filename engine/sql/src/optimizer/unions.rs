@@ -42,7 +42,7 @@ impl Facts<'_> {
     /// Plans a join as it is, or for each branch of a union if that is cheaper.
     pub(super) fn joins(&self, join: Join) -> Node {
         let by_branches = self.by_branches(&join).map(|union| self.plan(union));
-        let whole = self.join(join);
+        let whole = self.gated_join(join);
         by_branches.filter(|union| self.estimate(union).cost < self.estimate(&whole).cost).unwrap_or(whole)
     }
 
