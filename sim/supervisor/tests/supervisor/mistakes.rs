@@ -9,8 +9,8 @@ use std::{env, fs};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// The CPU seconds within which a mistake must be found.
-const CPU_LIMIT: f64 = 20.0;
+/// The trials within which a mistake must be found. Their CPU time depends on the machine, so it is only printed.
+const MOST_TRIALS: u64 = 2_048;
 /// The images or seeds of a twin at full effort.
 const TWIN_TRIALS: u64 = 500;
 /// The exit code `WRONG_RESULT` of `mistake.h`.
@@ -99,8 +99,8 @@ impl Program {
             let search = self.search("wrong", options, trials, trials.clamp(4, 256))?;
             trials += search.trials;
             cpu_seconds += search.cpu_seconds;
-            if cpu_seconds > CPU_LIMIT {
-                return Err(format!("MISSED in {trials} trials and {CPU_LIMIT} CPU s"));
+            if search.symptoms.is_empty() && (trials >= MOST_TRIALS || search.trials == 0) {
+                return Err(format!("MISSED in {trials} trials and {cpu_seconds:.0} CPU s"));
             }
             if let Some(other) = search.symptoms.iter().find(|found| !expected.split(" or ").any(|one| one == *found)) {
                 return Err(format!("UNEXPECTED symptom {other}: {}", search.details));
