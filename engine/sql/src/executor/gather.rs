@@ -14,6 +14,9 @@
 //! The leader takes the results in the order of the keys, so the rows are those of a single thread, in the same order. If a part
 //! fails, or needs too much memory, the leader drops it and runs the rest of the table itself. So errors, limits and temporary
 //! files need nothing from this module.
+//!
+//! A small table can lead to much work: one nation has 400 suppliers, which have 240,000 deliveries. If the scan is too short to
+//! divide, the leader runs the pipeline up to the first lateral join with many [`LeftRows`]. These rows are then divided instead.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -42,6 +45,11 @@ knob! {
     PART_MEMORY = "parallel.part_memory", 1 << 40, at least 0
 }
 
+knob! {
+    /// A lateral join with fewer left rows is not worth a round.
+    FEWEST_LEFT_ROWS = "parallel.left_rows", 128, at least 2
+}
+
 /// Parts grow to so many times their first size, and rounds to so many parts for each worker.
 const GROWTH: usize = 16;
 
@@ -51,6 +59,43 @@ pub(super) struct Gather<'a> {
     input: Boxed<'a>,
     /// `None` if the leader has all that is left.
     division: Option<Box<Division<'a>>>,
+}
+
+/// Rows that a lateral join has read from its left side, and has not joined yet.
+pub(super) struct LeftRows {
+    /// The depth of the join's inputs, which tells it from the other joins of the pipeline.
+    pub depth: usize,
+    pub rows: Batch,
+    /// Whether the join must read no further ones.
+    pub are_last: bool,
+}
+
+impl LeftRows {
+    /// Reads enough rows for a round.
+    pub fn read(left: &mut dyn Operator, outer: Option<&Outer<'_>>, depth: usize) -> Result<Self, Failure> {
+        let (mut rows, mut are_last, mut bytes) = (Batch::default(), false, 0);
+        while !are_last && rows.len() / GROWTH < FEWEST_LEFT_ROWS.get() && bytes / GROWTH < FIRST_PART.get() {
+            match left.next(outer, WANTED.get())? {
+                Some(batch) => {
+                    bytes += batch.size();
+                    rows.append(batch);
+                }
+                None => are_last = true,
+            }
+        }
+        Ok(Self { depth, rows, are_last })
+    }
+
+    pub fn are_many(&self) -> bool {
+        self.rows.len() >= FEWEST_LEFT_ROWS.get()
+    }
+
+    /// A copy of up to `most` rows, for a worker.
+    fn part(&self, from: usize, most: usize) -> Self {
+        let mut rows = Batch::with_capacity(self.rows.width(), most);
+        self.rows.iter().skip(from).take(most).for_each(|row| rows.push(row));
+        Self { depth: self.depth, rows, are_last: true }
+    }
 }
 
 /// What a worker has for one part.
@@ -77,6 +122,17 @@ struct Division<'a> {
     ready: VecDeque<Batch>,
     /// Whether a further round may give rows.
     goes_on: bool,
+    /// Whether the consumer returns nothing before it has all rows. Only then may the leader meet an error ahead of time.
+    is_read_at_once: bool,
+    divided: Divided,
+}
+
+/// What the parts consist of.
+#[derive(Clone, Copy, PartialEq)]
+enum Divided {
+    Keys,
+    /// The left rows of the lateral join with this depth. `None` before the first round.
+    LeftRows(Option<usize>),
 }
 
 /// Whether a worker can evaluate an expression that stands within so many lateral joins.
@@ -130,9 +186,29 @@ impl<'a> Gather<'a> {
         };
         let position = Position { gathers: false, ..position };
         let (sieves, tables, ready) = Default::default();
-        let division =
-            Division { ctx, node, position, team, sieves, tables, rest: None, taken: 0, ready, goes_on: true };
+        let division = Division {
+            ctx,
+            node,
+            position,
+            team,
+            sieves,
+            tables,
+            rest: None,
+            taken: 0,
+            ready,
+            goes_on: true,
+            is_read_at_once: false,
+            divided: Divided::Keys,
+        };
         Ok(Self { input: build_at(node, ctx, position)?, division: Some(Box::new(division)) })
+    }
+
+    /// Tells that the consumer returns nothing before it has all rows.
+    pub fn read_at_once(mut self) -> Self {
+        if let Some(division) = &mut self.division {
+            division.is_read_at_once = true;
+        }
+        self
     }
 
     pub fn serial(input: Boxed<'a>) -> Self {
@@ -159,22 +235,25 @@ impl<'a> Gather<'a> {
         if division.rest.is_none() {
             division.rest = self.input.divide(outer, &mut division.tables)?;
         }
+        if let Divided::LeftRows(depth) = division.divided {
+            return self.round_of_rows(outer, depth, work, take);
+        }
         let parts = division.next_parts()?;
         if parts.len() < 2 {
+            if let Some(keys) = division.rest.as_ref().filter(|_| division.taken == 0 && division.is_read_at_once) {
+                self.input.confine(keys, &[]);
+                division.divided = Divided::LeftRows(None);
+                return self.round_of_rows(outer, None, work, take);
+            }
             self.leave_to_leader();
             return Ok(false);
         }
-        for ((_, last), result) in parts.iter().zip(division.run(&parts, &work)) {
-            let (result, steps) = match result {
-                Some(Ok((Some(result), steps))) => (result, steps),
-                Some(Err(failure @ Failure::Storage(_))) => return Err(failure),
-                Some(Ok((None, _)) | Err(Failure::Sql(_))) | None => return Ok(false),
-            };
-            if !take(result)? {
+        let tables = &division.tables;
+        let outcomes = division.run(parts.len(), &|part, pipeline| pipeline.confine(&parts[part], tables), &work);
+        for ((_, last), outcome) in parts.iter().zip(outcomes) {
+            if !division.deliver(outcome, &mut take)? {
                 return Ok(false);
             }
-            probe!("a worker has run a part of a query");
-            division.ctx.step(steps as usize)?;
             division.taken += 1;
             let (Some(rest), Bound::Included(last)) = (&mut division.rest, last) else {
                 unreachable!("a part ends at a key of the rest")
@@ -184,9 +263,43 @@ impl<'a> Gather<'a> {
         Ok(true)
     }
 
+    fn round_of_rows<T: Send + Sync>(
+        &mut self,
+        outer: Option<&Outer<'_>>,
+        depth: Option<usize>,
+        work: impl Fn(Part<'_, 'a>) -> Result<Option<T>, Failure> + Sync,
+        mut take: impl FnMut(T) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
+        let Some(mut left) = self.input.take_left_rows(outer, depth)? else {
+            self.leave_to_leader();
+            return Ok(false);
+        };
+        let division = self.division.as_mut().expect("a round has a division");
+        division.divided = Divided::LeftRows(Some(left.depth));
+        let (keys, tables) = (division.rest.as_ref().expect("the pipeline could be divided"), &division.tables);
+        // With several parts for each worker, none waits long for the others.
+        let size = left.rows.len().div_ceil(division.ctx.threads() * GROWTH / 2);
+        let confine = |part: usize, pipeline: &mut dyn Operator| {
+            pipeline.confine(keys, tables);
+            pipeline.give_left_rows(left.part(part * size, size));
+        };
+        let mut taken = 0;
+        for outcome in division.run(left.rows.len().div_ceil(size), &confine, &work) {
+            if !division.deliver(outcome, &mut take)? {
+                break;
+            }
+            probe!("a worker has joined some left rows of a lateral join");
+            taken += size;
+        }
+        left.rows.skip(taken);
+        let goes_on = left.rows.is_empty();
+        self.input.give_left_rows(left);
+        Ok(goes_on)
+    }
+
     fn leave_to_leader(&mut self) {
-        if let Some(rest) = self.division.take().and_then(|division| division.rest) {
-            self.input.confine(&rest, &[]);
+        if let Some(Division { rest: Some(rest), divided: Divided::Keys, .. }) = self.division.take().as_deref() {
+            self.input.confine(rest, &[]);
         }
     }
 }
@@ -217,28 +330,45 @@ impl<'a> Division<'a> {
         Ok(parts)
     }
 
+    /// Passes the result of a part to `take`. Returns false if the leader must run that part itself.
+    fn deliver<T>(&self, outcome: Outcome<T>, take: impl FnOnce(T) -> Result<bool, Failure>) -> Result<bool, Failure> {
+        let (result, steps) = match outcome {
+            Some(Ok((Some(result), steps))) => (result, steps),
+            Some(Err(failure @ Failure::Storage(_))) => return Err(failure),
+            Some(Ok((None, _)) | Err(Failure::Sql(_))) | None => return Ok(false),
+        };
+        if !take(result)? {
+            return Ok(false);
+        }
+        probe!("a worker has run a part of a query");
+        self.ctx.step(steps as usize)?;
+        Ok(true)
+    }
+
+    /// `confine` limits a new pipeline to the part with some number.
     fn run<T: Send + Sync>(
         &self,
-        parts: &[KeyRange],
+        parts: usize,
+        confine: &(dyn Fn(usize, &mut dyn Operator) + Sync),
         work: &(impl Fn(Part<'_, 'a>) -> Result<Option<T>, Failure> + Sync),
     ) -> Vec<Outcome<T>> {
-        let Self { node, position, sieves, tables, .. } = self;
-        let fork = self.ctx.fork(self.memory_per_part(parts.len()).min(PART_MEMORY.get()));
-        let outcomes: Vec<OnceLock<_>> = parts.iter().map(|_| OnceLock::new()).collect();
+        let Self { node, position, sieves, .. } = self;
+        let fork = self.ctx.fork(self.memory_per_part(parts).min(PART_MEMORY.get()));
+        let outcomes: Vec<OnceLock<_>> = (0..parts).map(|_| OnceLock::new()).collect();
         let next = AtomicUsize::new(0);
-        self.team.run(self.ctx.threads().min(parts.len()), &|txn| {
-            while let Some((keys, outcome)) = parts.iter().zip(&outcomes).nth(next.fetch_add(1, Relaxed)) {
+        self.team.run(self.ctx.threads().min(parts), &|txn| {
+            while let Some((part, outcome)) = outcomes.iter().enumerate().nth(next.fetch_add(1, Relaxed)) {
                 let ctx = fork.context(txn);
                 let result = build_at(node, &ctx, *position).and_then(|mut pipeline| {
                     for (column, sieve) in sieves {
                         pipeline.sieve(*column, sieve);
                     }
-                    pipeline.confine(keys, tables);
+                    confine(part, &mut *pipeline);
                     work(Part { ctx: &ctx, pipeline, plan: PhantomData })
                 });
                 if !matches!(result, Ok(Some(_))) {
                     // The leader will take no later part.
-                    next.store(parts.len(), Relaxed);
+                    next.store(parts, Relaxed);
                 }
                 assert!(outcome.set(result.map(|result| (result, ctx.steps()))).is_ok(), "each part runs once");
             }

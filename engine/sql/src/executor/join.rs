@@ -10,6 +10,8 @@ use super::batch::{Batch, WANTED};
 use super::bytecode::Predicate;
 use super::context::Memory;
 use super::evaluate::{Env, Tuple};
+use super::gather::LeftRows;
+use super::row::Nothing;
 use super::sieve::{Sieve, may_precede};
 use super::store::{Store, StoreReader, StoreWriter};
 use super::{Boxed, Context, Operator, Outer, build};
@@ -162,7 +164,7 @@ impl<'a> NestedLoop<'a> {
             size += batch.size().max(batch.len());
             if can_reread && size > most && ctx.steps() <= start + rows * MAX_STEPS_PER_ROW {
                 self.memory.clear();
-                let left = std::mem::replace(&mut self.left, Box::new(super::row::Nothing));
+                let left = std::mem::replace(&mut self.left, Box::new(Nothing));
                 // The right side has been built at its true depth, so that is within the limit.
                 self.rereading = Some(Lateral::new(ctx, join, left, 0)?);
                 return Ok(());
@@ -336,6 +338,36 @@ impl<'a> Lateral<'a> {
 impl Operator for Lateral<'_> {
     fn streamed_input(&mut self) -> Option<&mut dyn Operator> {
         Some(&mut *self.left)
+    }
+
+    fn take_left_rows(&mut self, outer: Option<&Outer<'_>>, depth: Option<usize>) -> Result<Option<LeftRows>, Failure> {
+        if depth != Some(self.depth) {
+            let lower = self.left.take_left_rows(outer, depth)?;
+            if lower.is_some() || depth.is_some() {
+                return Ok(lower);
+            }
+        }
+        // Rows are left if the consumer has refused their part.
+        if !self.rows.is_empty() {
+            return Ok(None);
+        }
+        let left = LeftRows::read(&mut *self.left, outer, self.depth)?;
+        if left.are_many() {
+            return Ok(Some(left));
+        }
+        self.give_left_rows(left);
+        Ok(None)
+    }
+
+    fn give_left_rows(&mut self, left: LeftRows) {
+        if left.depth != self.depth {
+            return self.left.give_left_rows(left);
+        }
+        assert!(self.rows.is_empty(), "the join has not begun");
+        self.rows = left.rows;
+        if left.are_last {
+            self.left = Box::new(Nothing);
+        }
     }
 
     fn sieve(&mut self, column: usize, sieve: &Arc<Sieve>) {

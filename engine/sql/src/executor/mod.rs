@@ -93,7 +93,7 @@ pub(crate) use subquery::{MAX_SHARED, Memos, have_same_answer, may_share_runs};
 pub(crate) use window::window_filter;
 
 use evaluate::{Env, Tuple};
-use gather::Gather;
+use gather::{Gather, LeftRows};
 use hash_join::Table;
 use sieve::Sieve;
 
@@ -137,6 +137,17 @@ trait Operator {
     /// Lets the scan of a pipeline read only some keys. The pipeline of a worker also gets the leader's tables.
     fn confine(&mut self, keys: &KeyRange, tables: &[Arc<Table>]) {
         self.streamed_input().expect("the pipeline could be divided").confine(keys, tables);
+    }
+
+    /// Takes the next left rows from a lateral join of a pipeline, if they are many. Without a `depth`, that is the lowest join with
+    /// many. The pipeline has not been pulled.
+    fn take_left_rows(&mut self, outer: Option<&Outer<'_>>, depth: Option<usize>) -> Result<Option<LeftRows>, Failure> {
+        self.streamed_input().map_or(Ok(None), |input| input.take_left_rows(outer, depth))
+    }
+
+    /// Lets a lateral join of a pipeline begin with these rows.
+    fn give_left_rows(&mut self, left: LeftRows) {
+        self.streamed_input().expect("the pipeline has that join").give_left_rows(left);
     }
 
     /// Passes over up to `count` rows without making them, and returns how many. It comes before the first pull.
@@ -237,7 +248,7 @@ pub fn collect(node: &Node, ctx: &Context<'_>) -> Result<Vec<Row>, Failure> {
         let fits = rows.iter().all(|row| Batch::size_of(row) <= ctx.memory_limit());
         return if fits { Ok(rows) } else { Err(ctx.out_of_memory()) };
     }
-    let mut operator = Gather::new(node, ctx, Position::default())?;
+    let mut operator = Gather::new(node, ctx, Position::default())?.read_at_once();
     let (mut rows, mut memory) = (Vec::new(), ctx.host_memory.reservation());
     while let Some(batch) = operator.next(None, WANTED.get())? {
         memory.add(batch.size())?;
@@ -289,10 +300,11 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
         return Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).into());
     }
     let of_input = Position { depth: depth + 1, consumer: Some(node), gathers: false };
-    let whole = |input: &'a Node| Gather::new(input, ctx, of_input);
+    let whole = |input: &'a Node| Gather::new(input, ctx, of_input).map(Gather::read_at_once);
     let reads_all = gathers && !matches!(node, Node::Limit { .. });
-    let below =
-        |input: &'a Node| if reads_all { whole(input).map(Gather::boxed) } else { build_at(input, ctx, of_input) };
+    let below = |input: &'a Node| {
+        if reads_all { Gather::new(input, ctx, of_input).map(Gather::boxed) } else { build_at(input, ctx, of_input) }
+    };
     // Operators that may exceed `want` are wrapped in `Surplus`.
     let operator: Boxed<'a> = match node {
         Node::Nothing { .. } => Box::new(row::Nothing),

@@ -92,6 +92,35 @@ fn each_store_divides_its_tables() {
 }
 
 #[test]
+fn the_lookups_behind_a_small_table_are_divided() {
+    let database = Database::in_memory();
+    database.allow_threads();
+    let (mut parallel, mut plain) = (filled(&database), database.session());
+    let methods = "SET dialect = postgresql; SET enable_hashjoin = off; SET enable_mergejoin = off";
+    parallel.execute(&format!("{methods}; CREATE INDEX ON sales (shop); CREATE INDEX ON sales (day)")).unwrap();
+    plain.execute(&format!("{methods}; SET max_parallel_workers_per_gather = 0")).unwrap();
+    let set = |name, value| crate::knob::all().into_iter().find(|knob| knob.name == name).unwrap().set(value);
+    set("parallel.first_part", 1 << 30);
+    set("executor.batch", 20);
+    // The first join has 50 left rows, and the second one about a thousand.
+    for fewest in [2, 51] {
+        set("parallel.left_rows", fewest);
+        for (columns, end) in [
+            ("name, count(b.id), sum(a.price)", "GROUP BY name"),
+            ("sum(b.weight) FILTER (WHERE h.id > 30000000)", ""),
+            ("sum(1 / (h.id - 27000000)), count(b.id)", ""),
+            ("a.id, b.id", "ORDER BY b.late LIMIT 50"),
+        ] {
+            let tables = "shops h LEFT JOIN sales a ON a.shop = h.id LEFT JOIN sales b ON b.day = a.day";
+            let sql = format!("SELECT {columns} FROM {tables} {end}");
+            let (found, parts) = ask(&mut parallel, &sql);
+            assert!(parts > 3, "{parts} parts of {sql}");
+            assert_eq!((found, 0), ask(&mut plain, &sql), "{sql}");
+        }
+    }
+}
+
+#[test]
 fn own_writes_and_validated_reads_stay_on_one_thread() {
     let database = Database::in_memory();
     database.allow_threads();

@@ -7,7 +7,7 @@ use super::engine::Parsed;
 use super::{Judged, Session};
 
 /// With their least values, the smallest table is worth bytecode and several parts.
-const KNOBS: [&str; 3] = ["bytecode.min_rows", "parallel.first_part", "sort.piece"];
+const KNOBS: [&str; 4] = ["bytecode.min_rows", "parallel.first_part", "parallel.left_rows", "sort.piece"];
 
 impl Session<'_> {
     pub(super) fn executions(&mut self, sql: &str, statement: &Parsed, answer: &Answer) -> Judged {

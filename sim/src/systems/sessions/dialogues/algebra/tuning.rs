@@ -21,7 +21,7 @@ const SETTINGS: [(&str, usize); 10] = [
 const UNLIMITED: usize = 1 << 30;
 
 /// The values suit inputs of tens of rows.
-const KNOBS: [(&str, &[usize]); 22] = [
+const KNOBS: [(&str, &[usize]); 23] = [
     ("bytecode.min_rows", &[1, 1, 2, 3, 8, 32]),
     ("executor.batch", &[1, 2, 3, 4, 7, 16, 24, 512]),
     ("executor.batch_texts", &[100, UNLIMITED, UNLIMITED]),
@@ -33,6 +33,7 @@ const KNOBS: [(&str, &[usize]); 22] = [
     ("optimizer.gated_from", &[0, 0, 16]),
     ("optimizer.ranges", &[1, 3, 4096, 4096]),
     ("parallel.first_part", &[60, 150, 400, UNLIMITED, UNLIMITED, UNLIMITED]),
+    ("parallel.left_rows", &[2, 2, 5, UNLIMITED]),
     ("parallel.part_memory", &[300, 1000, UNLIMITED, UNLIMITED]),
     ("scan.buffer", &[0, 100, 4000]),
     ("scan.first_batch", &[1, 3, 16]),
@@ -74,6 +75,7 @@ pub fn knobs(scene: &mut Scene) -> [(&'static str, usize); KNOBS.len()] {
 
 /// Like [`knobs`], without temporary files and workers, which cost more than a small query.
 pub fn cheap_knobs(scene: &mut Scene) -> [(&'static str, usize); KNOBS.len()] {
-    let is_limit = |name| matches!(name, "spill.memory" | "spool.memory" | "parallel.first_part");
+    let is_limit =
+        |name| matches!(name, "spill.memory" | "spool.memory" | "parallel.first_part" | "parallel.left_rows");
     knobs(scene).map(|(name, value)| (name, if is_limit(name) { UNLIMITED } else { value }))
 }

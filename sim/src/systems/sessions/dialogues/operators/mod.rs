@@ -41,7 +41,7 @@ const PLAIN_KNOBS: [(&str, &[usize]); 6] = [
     ("spill.memory", &[UNLIMITED]),
 ];
 
-const SUBJECT_KNOBS: [(&str, &[usize]); 21] = [
+const SUBJECT_KNOBS: [(&str, &[usize]); 22] = [
     ("bytecode.min_rows", &[1, 1, 1, 2, 3, 5, 32]),
     ("executor.batch", &[1, 2, 3, 4, 5, 8, 17, 512, 512]),
     ("executor.batch_texts", &[0, 40, UNLIMITED, UNLIMITED, UNLIMITED, UNLIMITED]),
@@ -52,6 +52,7 @@ const SUBJECT_KNOBS: [(&str, &[usize]); 21] = [
     ("optimizer.gated_from", &[0, 0, 16]),
     ("optimizer.ranges", &[2, 4096, 4096, 4096]),
     ("parallel.first_part", &[60, 120, 250, 500, UNLIMITED, UNLIMITED, UNLIMITED]),
+    ("parallel.left_rows", &[2, 2, 5, UNLIMITED]),
     ("parallel.part_memory", &[300, 600, 1200, UNLIMITED, UNLIMITED, UNLIMITED]),
     ("scan.buffer", &[0, 200, 4000, 4000]),
     ("scan.first_batch", &[1, 3, 16, 16]),
