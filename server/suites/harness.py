@@ -40,15 +40,18 @@ def arguments(about):
     parser.add_argument("orrery", type=Path, help="the program, such as target/release/orrery")
     parser.add_argument("parts", nargs="*", help="run only these parts")
     parser.add_argument("--limit", type=int, default=900, help="seconds for one part (900)")
+    parser.add_argument("--statements", action="store_true", help="keep the statements of each part, for the search for cliffs")
     return parser.parse_intermixed_args()
 
 
 @contextlib.contextmanager
-def server(orrery):
-    """Serves an empty database, and yields its port."""
-    with tempfile.TemporaryDirectory() as data:
+def server(orrery, statements: Path | None = None):
+    """Serves an empty database, and yields its port. It logs all statements to the file `statements`."""
+    with tempfile.TemporaryDirectory() as data, statements.open("w") if statements else contextlib.nullcontext() as log:
         command = [orrery.resolve(), "serve", "--data", data, "--listen", "127.0.0.1:0"]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        if statements:
+            command += ["--log-format", "json", "--log-min-duration-statement", "0"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True) as process:
             try:
                 yield process.stdout.readline().split()[-1]
             finally:
@@ -59,7 +62,8 @@ def run_part(options, command, folder, log):
     """Returns the outcome and the message of each test. The process finds two databases at the ports in PORTS."""
     records = log.with_suffix(".jsonl")
     records.write_text("")
-    with server(options.orrery) as first, server(options.orrery) as second, log.open("w") as output:
+    statements = log.with_suffix(".statements") if options.statements else None
+    with server(options.orrery, statements) as first, server(options.orrery) as second, log.open("w") as output:
         variables = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
         variables.update(PGHOST="127.0.0.1", PGPORT=first, PGUSER="postgres", PGDATABASE="orrery")
         variables.update(PORTS=f"{first} {second}", RECORDS=str(records), PYTHONHASHSEED="0")

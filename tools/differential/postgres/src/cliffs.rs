@@ -1,13 +1,17 @@
 //! Searches for *cliffs*: statements whose work grows with the table in Orrery, and far less in PostgreSQL.
 //!
 //! Each statement runs on indexed tables of two sizes, in a transaction that is rolled back. Its work is the number of rows and index
-//! entries that it reads, as the servers count them, so no clock decides. The answers are compared too.
+//! entries that it reads, as the servers count them, so no clock decides. The statements come from
+//! `cliffs.txt`, whose answers are compared too, or from an [`application`].
 //!
 //! ```text
 //!              small    large
 //! Orrery       2,000   20,000     grows 10 times: a cliff
 //! PostgreSQL      10       10
 //! ```
+
+mod application;
+mod log;
 
 use anyhow::{Context, Result, anyhow};
 use commands::Progress;
@@ -17,8 +21,10 @@ use crate::answer::{Answer, Difference, Mode, Table, ask, compare};
 use crate::grammar::{Fragment, Generator, Grammar, statements};
 use crate::run::Runner;
 
-/// The schemas, and the rows of their larger table.
-const SIZES: [(&str, u64); 2] = [("dp_small", 2_000), ("dp_large", 20_000)];
+const SCHEMAS: [&str; 2] = ["dp_small", "dp_large"];
+
+/// The rows of the larger table of `cliffs.txt`, in each schema.
+const ORDERS: [u64; 2] = [2_000, 20_000];
 
 /// At a cliff, Orrery's work grows so many times as much as PostgreSQL's, and ends so many times as high.
 const FACTOR: f64 = 4.0;
@@ -28,8 +34,8 @@ const SLACK: f64 = 100.0;
 
 /// How many rows and entries the session has read, in Orrery and in PostgreSQL.
 const COUNTERS: [&str; 2] = [
-    "SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables) + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes)",
-    "SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname LIKE 'dp\\_%'",
+    "SELECT (SELECT sum(seq_tup_read) FROM pg_stat_user_tables) + (SELECT coalesce(sum(idx_tup_read), 0) FROM pg_stat_user_indexes)",
+    "SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relnamespace = (SELECT to_regnamespace(current_schema))",
 ];
 
 /// The rows that one server has read for a statement, by the size of the tables.
@@ -49,14 +55,11 @@ impl Runner {
         let grammar = Grammar::load();
         let mut generator = Generator::new(&grammar, seed, 0);
         let setup = generator.statement("cliff_setup").whole.sql;
+        self.create_schemas().await?;
         for client in &self.clients {
-            // Workers keep their counts to themselves.
-            must(client, "SET max_parallel_workers_per_gather = 0").await?;
-            for (schema, rows) in SIZES {
-                let start = format!(
-                    "DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}; SET search_path = {schema}"
-                );
-                for sql in statements(&format!("{start}; {}", setup.replace("@rows", &rows.to_string()))) {
+            for (schema, rows) in SCHEMAS.into_iter().zip(ORDERS) {
+                must(client, &format!("SET search_path = {schema}")).await?;
+                for sql in statements(&setup.replace("@rows", &rows.to_string())) {
                     must(client, &sql).await?;
                 }
             }
@@ -67,15 +70,31 @@ impl Runner {
             self.judge_growth(&statement).await.with_context(|| statement.sql.clone())?;
             progress.advance(1);
         }
+        self.drop_schemas().await
+    }
+
+    async fn create_schemas(&self) -> Result<()> {
+        self.drop_schemas().await?;
         for client in &self.clients {
-            must(client, "DROP SCHEMA dp_small, dp_large CASCADE").await?;
+            // Workers keep their counts to themselves.
+            must(client, "SET max_parallel_workers_per_gather = 0").await?;
+            for schema in SCHEMAS {
+                must(client, &format!("CREATE SCHEMA {schema}")).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn drop_schemas(&self) -> Result<()> {
+        for client in &self.clients {
+            must(client, &format!("DROP SCHEMA IF EXISTS {} CASCADE", SCHEMAS.join(", "))).await?;
         }
         Ok(())
     }
 
     async fn judge_growth(&mut self, Fragment { sql, template }: &Fragment<'_>) -> Result<()> {
         let ([mut own, mut peer], mut has_succeeded) = ([Work::default(); 2], true);
-        for (size, (schema, _)) in SIZES.into_iter().enumerate() {
+        for (size, schema) in SCHEMAS.into_iter().enumerate() {
             let (answer, peer_answer);
             (answer, own.0[size]) = measure(&self.clients[0], COUNTERS[0], schema, sql).await?;
             (peer_answer, peer.0[size]) = measure(&self.clients[1], COUNTERS[1], schema, sql).await?;
@@ -86,11 +105,17 @@ impl Runner {
         }
         self.report.queries += 1;
         self.report.succeeded += u64::from(has_succeeded);
-        if has_succeeded && own.is_cliff_beside(peer) {
+        if has_succeeded {
+            self.report_cliff(template, sql, [own, peer]);
+        }
+        Ok(())
+    }
+
+    fn report_cliff(&mut self, template: &str, sql: &str, [own, peer]: [Work; 2]) {
+        if own.is_cliff_beside(peer) {
             let sides = [own, peer].map(|Work([small, large])| format!("reads {small} rows, and then {large}"));
             self.report.mismatch(template, sql, Difference { what: "cliff", sides });
         }
-        Ok(())
     }
 }
 

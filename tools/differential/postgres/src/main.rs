@@ -9,6 +9,7 @@ mod report;
 mod run;
 
 use std::io::Write;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result};
@@ -45,6 +46,10 @@ struct Arguments {
     /// Searches instead for statements whose work grows faster with the tables than in PostgreSQL.
     #[arg(long, conflicts_with = "round")]
     cliffs: bool,
+    /// Takes the tables and queries for --cliffs from these JSON logs of `orrery serve`. Their statements are run, so use databases
+    /// that have nothing to lose.
+    #[arg(long, value_name = "FILE", num_args = 1.., requires = "cliffs", conflicts_with_all = ["queries", "seed"])]
+    logs: Vec<PathBuf>,
     /// Prints the report as JSON.
     #[arg(long)]
     json: bool,
@@ -65,11 +70,8 @@ async fn execute(arguments: &Arguments) -> Result<u8> {
     ];
     let mut runner = Runner { clients, echo: arguments.round.is_some(), report: Report::default() };
     // The mismatches so far matter even if a server has crashed.
-    let ended = if arguments.cliffs {
-        runner.search_cliffs(arguments.seed, arguments.queries).await
-    } else {
-        rounds(&mut runner, arguments).await
-    };
+    let ended =
+        if arguments.cliffs { cliffs(&mut runner, arguments).await } else { rounds(&mut runner, arguments).await };
     let report = runner.report;
     let text = if arguments.json { report.json().to_string() } else { report.to_string() };
     writeln!(std::io::stdout(), "{text}")?;
@@ -79,6 +81,16 @@ async fn execute(arguments: &Arguments) -> Result<u8> {
         0 => 5,
         _ => 1,
     })
+}
+
+async fn cliffs(runner: &mut Runner, arguments: &Arguments) -> Result<()> {
+    if arguments.logs.is_empty() {
+        return runner.search_cliffs(arguments.seed, arguments.queries).await;
+    }
+    for path in &arguments.logs {
+        runner.search_cliffs_in_log(path).await.with_context(|| format!("the log {}", path.display()))?;
+    }
+    Ok(())
 }
 
 async fn rounds(runner: &mut Runner, arguments: &Arguments) -> Result<()> {

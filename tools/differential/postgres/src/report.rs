@@ -20,6 +20,8 @@ pub struct Report {
     pub other_statements: u64,
     /// Those of them that succeeded on PostgreSQL.
     pub others_succeeded: u64,
+    /// The statements of a log that could not be tried with generated rows.
+    pub skipped: u64,
     kinds: BTreeMap<(&'static str, String), Example>,
 }
 
@@ -61,6 +63,7 @@ impl Report {
             "binary": self.binary,
             "other_statements": self.other_statements,
             "others_succeeded_on_postgres": self.others_succeeded,
+            "skipped": self.skipped,
             "mismatches": self.mismatches(),
             "kinds": kinds.collect::<Vec<_>>(),
         })
@@ -75,6 +78,13 @@ impl fmt::Display for Report {
             writeln!(f, "--   Orrery:     {orrery}\n--   PostgreSQL: {postgres}")?;
         }
         let Self { queries, binary, other_statements, .. } = self;
+        if self.skipped > 0 {
+            writeln!(
+                f,
+                "{} statements were skipped: they name no table, refuse the generated rows, or are not supported",
+                self.skipped
+            )?;
+        }
         if self.round.is_none() {
             let (succeeded, mismatches) = (self.percent_succeeded(), self.mismatches());
             return write!(
