@@ -2,7 +2,7 @@
 //!
 //! A LIMIT reaches down to a sort, which then keeps only the first rows, or gives way to an index in that order. On its way, it passes
 //! windows that do not look ahead, and it goes into each branch of a UNION ALL. A condition such as `row_number() OVER (…) <= 10` is a
-//! LIMIT too.
+//! LIMIT too. Without a sort, a LIMIT or an EXISTS favours lookups over hash tables.
 
 use super::conjuncts::parts;
 use super::facts::Facts;
@@ -45,19 +45,33 @@ impl Facts<'_> {
                 if let Some(first) = &first {
                     limit_branches(&mut input, &keys, first);
                 }
-                let known = match &first {
-                    Some(Expr::Constant(Value::Integer(n))) => Some((*n).max(0) as f64),
-                    // The count is a parameter; assume a typical page of results.
-                    Some(_) => Some(100.0),
-                    None => None,
-                };
-                match self.sort(*input, keys, known) {
+                match self.sort(*input, keys, first.as_ref().map(expected_count)) {
                     Node::Sort { input, keys, first: None } => Node::Sort { input, keys, first },
                     other => other,
                 }
             }
-            other => self.plan(other),
+            other => match first(offset, limit) {
+                Some(first) => self.for_any_rows(other, expected_count(&first)),
+                None => self.plan(other),
+            },
         }
+    }
+
+    /// Plans for so many rows in any order. A hash table is not worth building for a few of them.
+    pub(super) fn for_any_rows(&self, node: Node, count: f64) -> Node {
+        if matches!(node, Node::Scan(_)) || !can_stream(&node) || node.has_effects() {
+            return self.plan(node);
+        }
+        let whole = self.plan(node.clone());
+        let part = count / self.estimate(&whole).rows.max(1.0);
+        // A gate knows the width of its range, which the other plans only guess.
+        if part >= 1.0 || has_gate(&whole) {
+            return whole;
+        }
+        let with_cost = |plan: Node| (self.cost_of_part(&plan, part), plan);
+        let others =
+            self.streaming(node).into_iter().filter_map(|mut plan| self.stream_groups(&mut plan).then_some(plan));
+        others.map(with_cost).fold(with_cost(whole), |best, other| if other.0 < best.0 { other } else { best }).1
     }
 
     /// Plans in which the rows of the first table stream to the top, and look up their partners. There is one for each path of
@@ -103,6 +117,20 @@ pub(super) fn can_stream(node: &Node) -> bool {
             join.method == JoinMethod::NestedLoop && matches!(join.right, Node::Scan(_)) && can_stream(&join.left)
         }
         _ => false,
+    }
+}
+
+fn has_gate(node: &Node) -> bool {
+    let mut found = false;
+    node.for_each_node(&mut |node| found |= matches!(node, Node::Filter { predicate, .. } if predicate.is_gate()));
+    found
+}
+
+fn expected_count(count: &Expr) -> f64 {
+    match count {
+        Expr::Constant(Value::Integer(count)) => (*count).max(0) as f64,
+        // The count is a parameter; assume a typical page of results.
+        _ => 100.0,
     }
 }
 

@@ -10,7 +10,7 @@
 //!    ([`attempts`]).
 //! 4. [`prune`]: removes columns that nobody reads.
 //! 5. Choices by estimated cost ([`estimate`]) from table statistics ([`facts`]): access paths ([`access`], [`unions`], [`gates`]),
-//!    join order and join methods ([`joins`]), and sort orders that exist already and MIN and MAX from one end of an index
+//!    join order and join methods ([`joins`], [`outer`]), and sort orders that exist already and MIN and MAX from one end of an index
 //!    ([`order`]), and plans for the first rows only ([`limits`]).
 //!
 //! **The optimizer never makes a query fail that would succeed without it.** An expression that can fail ([`fallible`])
@@ -42,6 +42,7 @@ mod joins;
 mod limits;
 mod normal;
 mod order;
+mod outer;
 mod pairs;
 mod prune;
 mod push;
@@ -118,7 +119,7 @@ impl Facts<'_> {
         let mut node = prune(node);
         self.subqueries(&mut node);
         // The join order puts projections between joins, so prune again.
-        prune(self.plan(node))
+        prune(if exists { self.for_any_rows(node, 1.0) } else { self.plan(node) })
     }
 
     /// Optimizes the subqueries in the expressions of a plan.
@@ -142,7 +143,7 @@ impl Facts<'_> {
         match node {
             node if !self.budget.allows(0) => node,
             Node::Scan(scan) => self.scans(&scan),
-            Node::Join(join) => self.joins(*join),
+            Node::Join(join) => self.with_outer_joins(*join),
             Node::Aggregate(mut aggregate) => {
                 let ends = self.ends(&aggregate);
                 aggregate.input = self.plan(aggregate.input);

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::access::is_covered;
 use super::conjuncts::parts;
-use super::estimate::{penalty, sort_cost};
+use super::estimate::{CACHED_ROWS, penalty, sort_cost};
 use super::facts::Facts;
 use super::gates::wide_scan;
 use super::graph::Method;
 use crate::algebra::{
-    Access, Aggregate, AggregateCall, AggregateMethod, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node, Scan,
-    SortKey,
+    Access, Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Is, Join, JoinKind, JoinMethod, KeyRange, Node,
+    Scan, SortKey,
 };
 use crate::functions::AggregateFunction;
 use crate::types::Value;
@@ -58,15 +58,18 @@ impl Order {
 
     /// Whether rows of the same group are adjacent.
     fn groups(&self, groups: &[Expr]) -> bool {
-        let mut wanted = Vec::new();
+        let (mut wanted, mut are_columns) = (Vec::new(), true);
         for group in groups {
             match group {
                 Expr::Column(column) if self.constant.contains(column) || wanted.contains(column) => {}
                 Expr::Column(column) => wanted.push(*column),
-                _ => return false,
+                Expr::Constant(_) => {}
+                _ => are_columns = false,
             }
         }
-        self.keys.len() >= wanted.len() && self.keys[..wanted.len()].iter().all(|key| wanted.contains(&key.column))
+        are_columns
+            && self.keys.len() >= wanted.len()
+            && self.keys[..wanted.len()].iter().all(|key| wanted.contains(&key.column))
             || self.total && self.keys.iter().all(|key| wanted.contains(&key.column))
     }
 
@@ -139,7 +142,8 @@ fn order_of_scan(scan: &Scan) -> Order {
         |range: &KeyRange| range.prefix.iter().zip(&scan.access.ranges[0].prefix).take_while(|(a, b)| a == b).count();
     let fixed = scan.access.ranges.iter().map(shared).min().unwrap_or(0);
     let place = |column: usize| scan.columns.iter().position(|&wanted| wanted == column);
-    let constant = by[..fixed].iter().filter_map(|&(column, _)| place(column)).collect();
+    let mut constant: Vec<usize> = by[..fixed].iter().filter_map(|&(column, _)| place(column)).collect();
+    scan.filter.iter().for_each(|filter| add_fixed_columns(filter, &mut constant));
     let nullable = |column: usize| table.columns[column].nullable;
     let mut keys = Vec::new();
     let finds_nulls = scan.access.ranges.iter().any(KeyRange::finds_nulls);
@@ -168,6 +172,19 @@ fn order_of_scan(scan: &Scan) -> Order {
     order
 }
 
+/// Adds the columns for which a filter allows only one value.
+fn add_fixed_columns(filter: &Expr, columns: &mut Vec<usize>) {
+    if let Expr::Binary(Binary::And, a, b) = filter {
+        add_fixed_columns(a, columns);
+        add_fixed_columns(b, columns);
+    } else if let Some((Binary::Equal, column, Expr::Constant(_) | Expr::Parameter(_) | Expr::Outer { .. })) =
+        filter.as_comparison()
+        && !columns.contains(&column)
+    {
+        columns.push(column);
+    }
+}
+
 impl Facts<'_> {
     /// Returns the plan sorted by `keys`: as it is, with another access path, or below a sort, whichever is cheapest.
     /// `first` is the number of rows that will be read, if known. `unplanned` is the input before any path was chosen.
@@ -182,10 +199,7 @@ impl Facts<'_> {
         // An order from an index needs only the part of the input that is read; a sort needs all of it.
         let arranged = |(mut other, method): (Node, Method)| {
             let is_arranged = self.arrange(&mut other, &keys, method);
-            (is_arranged && order(&other).is_by(&keys)).then(|| {
-                let (whole, start) = (self.estimate(&other).cost, self.cost_of_start(&other));
-                (start + (whole - start) * part, other)
-            })
+            (is_arranged && order(&other).is_by(&keys)).then(|| (self.cost_of_part(&other, part), other))
         };
         let streaming = unplanned.map(|node| self.streaming(node)).unwrap_or_default();
         let planned = [Method::Lateral, Method::Merge].into_iter().map(|method| (input.clone(), method));
@@ -199,11 +213,33 @@ impl Facts<'_> {
         Node::Sort { input: Box::new(input), keys, first: None }
     }
 
+    /// The cost until a plan has returned this part of its rows.
+    pub fn cost_of_part(&self, node: &Node, part: f64) -> f64 {
+        let (whole, start) = (self.estimate(node).cost, self.cost_of_start(node));
+        start + (whole - start) * part
+    }
+
+    /// Lets the groups of a [streaming](Facts::streaming) plan come one after the other. If it returns false, the plan must be discarded.
+    pub fn stream_groups(&self, node: &mut Node) -> bool {
+        match node {
+            Node::Filter { input, .. } | Node::Project { input, .. } | Node::Distinct { input } => {
+                self.stream_groups(input)
+            }
+            Node::Join(join) => self.stream_groups(&mut join.left),
+            Node::Aggregate(aggregate) => {
+                self.arrange_groups(aggregate, &ascending([Expr::Column(0)].iter()), Method::Lateral)
+            }
+            _ => true,
+        }
+    }
+
     /// The part of the cost that comes before the first row, and that no LIMIT saves.
     fn cost_of_start(&self, node: &Node) -> f64 {
         match node {
             Node::Scan(_) => 0.0,
-            Node::Filter { input, .. } | Node::Project { input, .. } => self.cost_of_start(input),
+            Node::Filter { input, .. } | Node::Project { input, .. } | Node::Distinct { input } => {
+                self.cost_of_start(input)
+            }
             Node::Aggregate(aggregate) if aggregate.method == AggregateMethod::Sorted => {
                 self.cost_of_start(&aggregate.input)
             }
@@ -318,7 +354,12 @@ impl Facts<'_> {
         if aggregate.groups.is_empty() {
             return Node::Aggregate(Box::new(aggregate));
         }
-        if order(&aggregate.input).groups(&aggregate.groups) {
+        let order = order(&aggregate.input);
+        // Only with a hash table can threads share the work on one large group.
+        let is_one_large_group = Order { constant: order.constant.clone(), ..Order::default() }
+            .groups(&aggregate.groups)
+            && self.estimate(&aggregate.input).rows > CACHED_ROWS.get() as f64;
+        if order.groups(&aggregate.groups) && !(is_one_large_group && self.planner.hash_aggregate) {
             aggregate.method = AggregateMethod::Sorted;
         } else if !self.planner.hash_aggregate && !aggregate.groups.iter().any(Expr::has_effects) {
             // A stable sort keeps the order within each group, on which `string_agg` depends. An index would not.

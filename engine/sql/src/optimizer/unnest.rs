@@ -173,6 +173,9 @@ fn parts_of(subquery: &Subquery, input: &Node, anti: bool, budget: &PlanBudget<'
                 *input
             }
             Node::Distinct { input } => *input,
+            Node::Aggregate(aggregate) if aggregate.calls.is_empty() && !aggregate.groups.is_empty() => {
+                Node::Project { input: Box::new(aggregate.input), exprs: aggregate.groups }
+            }
             Node::Sort { input, first: None, .. } => *input,
             Node::Limit { input, offset: None, limit: Some(Expr::Constant(Value::Integer(1..))) }
                 if compared.is_empty() =>

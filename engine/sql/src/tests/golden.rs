@@ -115,6 +115,7 @@ golden_scripts! {
     on_conflict,
     optimizer_access,
     optimizer_failures,
+    optimizer_frameworks,
     optimizer_joins,
     optimizer_ranges,
     optimizer_rules,
