@@ -268,6 +268,20 @@ fn ascending_writes_spill_in_bundles_unless_they_are_large() {
 }
 
 #[test]
+fn a_cancelled_validation_of_spilled_writes_keeps_the_snapshot() {
+    let mut store = Store::new(Memory::new()).unwrap();
+    let mut txn = Txn::new(0, Isolation::ReadCommitted, false);
+    (0..4).for_each(|number| View::new(&store, &mut txn).set(key(number), vec![1]).unwrap());
+    store.spill(&mut txn).unwrap();
+    store.commit(1, [(key(5), Some(vec![2]))], []).unwrap();
+    let store = Latch::new(store);
+    for (is_cancelled, snapshot) in [(true, 0), (false, 1)] {
+        txn.advance_shared(&store, 1, (&|| {}, &is_cancelled.into())).unwrap().unwrap();
+        assert_eq!(txn.snapshot(), snapshot);
+    }
+}
+
+#[test]
 fn a_spill_that_fails_halfway_leaves_no_write_behind() {
     engine_base::knob::all().into_iter().find(|knob| knob.name == "mvcc.spill_chunk").unwrap().set(1);
     let disk = engine_testing::faulty::FaultyDisk::default();
