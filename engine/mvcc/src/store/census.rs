@@ -162,7 +162,7 @@ impl Count {
     pub fn step<S: Storage>(&mut self, store: &Store<S>) -> Result<bool, Error> {
         let Some(mut scan) = self.scan.take() else { return Ok(false) };
         let mut read = 0;
-        while let Some((block, first)) = store.storage.find(&scan.next, false)? {
+        while let Some((block, first)) = store.storage.find_range(&scan.next, &scan.end, 0)? {
             let end = block.up_to(&scan.end).max(first);
             for position in first..end {
                 let key = block.key(position);
@@ -173,7 +173,8 @@ impl Count {
                 }
                 let bytes = key.len() + block.value(position)?.len();
                 read += bytes;
-                self.add(&mut scan, key, bytes as u64, &store.stages.parts)?;
+                let following = (position + 1 < end).then(|| block.key(position + 1));
+                self.add(&mut scan, (key, following), bytes as u64, &store.stages.parts)?;
             }
             if end < block.len() {
                 break;
@@ -184,7 +185,15 @@ impl Count {
         Ok(false)
     }
 
-    fn add(&mut self, scan: &mut Scan, key: &[u8], bytes: u64, parts: &Parts) -> Result<(), Error> {
+    /// `following` is the next storage key, if it is at hand.
+    #[inline]
+    fn add(
+        &mut self,
+        scan: &mut Scan,
+        (key, following): (&[u8], Option<&[u8]>),
+        bytes: u64,
+        parts: &Parts,
+    ) -> Result<(), Error> {
         let version = VersionRef::parse(key)?;
         match parts.fate(version.version()) {
             Fate::Open(_) => return Ok(()),
@@ -196,6 +205,10 @@ impl Count {
                 }
                 if version.is_tombstone() {
                     self.add_history(scan, position, bytes);
+                } else if let Some(following) = following
+                    && !VersionRef::parse(following)?.is_of_same_key(version)
+                {
+                    self.add_newest(scan, key, bytes);
                 } else {
                     key.clone_into(&mut scan.last_key);
                     scan.last_bytes = Some(bytes);
@@ -207,10 +220,17 @@ impl Count {
         Ok(())
     }
 
-    /// Takes the newest version of a key.
+    /// Takes the version that has waited for a newer one of its key.
+    #[inline]
     fn add_last(&mut self, scan: &mut Scan) {
-        let Some(bytes) = scan.last_bytes.take() else { return };
-        let key = &scan.last_key;
+        if let Some(bytes) = scan.last_bytes.take() {
+            self.add_newest(scan, &scan.last_key, bytes);
+        }
+    }
+
+    /// Takes the newest version of a key.
+    #[inline]
+    fn add_newest(&mut self, scan: &Scan, key: &[u8], bytes: u64) {
         let retired = scan.retired.iter().filter(|(start, _)| key.starts_with(start)).map(|(_, position)| *position);
         match retired.min() {
             Some(position) => self.add_history(scan, position, bytes),
