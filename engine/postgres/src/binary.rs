@@ -170,6 +170,7 @@ pub fn write(value: &Value, datatype: DataType, data: &mut BytesMut) {
 pub fn write_text(value: &Value, data: &mut BytesMut) {
     match value {
         Value::Text(text) => data.put_slice(text.as_bytes()),
+        Value::Integer(number) => data.put_slice(itoa::Buffer::new().format(*number).as_bytes()),
         value => write!(data, "{value}").expect("the buffer grows"),
     }
 }

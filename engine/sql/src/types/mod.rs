@@ -202,6 +202,7 @@ impl Value {
         match self {
             Self::Integer(_) => Some(DataType::Integer),
             Self::Text(_) => Some(DataType::Text),
+            Self::Null => None,
             other => other.any_datatype(),
         }
     }

@@ -131,7 +131,12 @@ impl fmt::Display for Numeric {
         self.with_digits(|digits| {
             let (whole, fraction) = digits.split_at(digits.len().saturating_sub(scale));
             f.write_str(if whole.is_empty() { "0" } else { whole })?;
-            if scale == 0 { Ok(()) } else { write!(f, ".{fraction:0>scale$}") }
+            if scale == 0 {
+                return Ok(());
+            }
+            f.write_char('.')?;
+            (fraction.len()..scale).try_for_each(|_| f.write_char('0'))?;
+            f.write_str(fraction)
         })
     }
 }

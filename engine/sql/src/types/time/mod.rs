@@ -194,7 +194,35 @@ fn write_date(f: &mut fmt::Formatter<'_>, date: Date, time: impl fmt::Display) -
     }
     let Civil { year, month, day } = Civil::of(date.0.into());
     let (year, era) = if year > 0 { (year, "") } else { (1 - year, " BC") };
-    write!(f, "{year:04}-{month:02}-{day:02}{time}{era}")
+    write_fields(f, b'-', 4, [year, month, day])?;
+    write!(f, "{time}{era}")
+}
+
+/// Writes `2024-01-08` or `12:00:05`, which takes several times as long with `write!`. No field is negative. The first one has at
+/// least `width` digits, and the others have two.
+fn write_fields(
+    f: &mut fmt::Formatter<'_>,
+    separator: u8,
+    width: usize,
+    [mut first, second, third]: [i64; 3],
+) -> fmt::Result {
+    let digit = |number: i64| b'0' + (number % 10) as u8;
+    let mut text = [0; 25];
+    let mut start = text.len() - 6;
+    text[start..].copy_from_slice(&[
+        separator,
+        digit(second / 10),
+        digit(second),
+        separator,
+        digit(third / 10),
+        digit(third),
+    ]);
+    let padded = start - width;
+    while first > 0 || start > padded {
+        start -= 1;
+        (text[start], first) = (digit(first), first / 10);
+    }
+    f.write_str(str::from_utf8(&text[start..]).expect("digits are ASCII"))
 }
 
 impl fmt::Display for Date {
@@ -206,8 +234,10 @@ impl fmt::Display for Date {
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Clock { hour, minute, micros } = Clock::of(self.0);
-        let sign = if self.0 < 0 { "-" } else { "" };
-        write!(f, "{sign}{:02}:{:02}:{:02}", hour.abs(), minute.abs(), micros.abs() / SECOND)?;
+        if self.0 < 0 {
+            f.write_str("-")?;
+        }
+        write_fields(f, b':', 2, [hour.abs(), minute.abs(), micros.abs() / SECOND])?;
         let (mut fraction, mut width) = (micros.abs() % SECOND, 6);
         if fraction == 0 {
             return Ok(());
