@@ -246,13 +246,18 @@ impl<S: Storage> Cursor for Visible<'_, S> {
     ) -> Result<ControlFlow<()>, Error> {
         loop {
             if self.sees_all
-                && !with_key
                 && let Some(block) = &self.block
             {
                 // All but the last key, which may have more versions behind the block.
                 while self.rest.len() > 1 {
-                    let value = block.value(take_position(&mut self.rest, self.reverse))?;
-                    if take((&[], &value)).is_break() {
+                    let position = take_position(&mut self.rest, self.reverse);
+                    let mut key = &[][..];
+                    if with_key {
+                        self.key.clear();
+                        VersionRef::parse(block.key(position))?.user_key_into(&mut self.key)?;
+                        (key, self.has_begun) = (&self.key, true);
+                    }
+                    if take((key, &block.value(position)?)).is_break() {
                         return Ok(ControlFlow::Break(()));
                     }
                 }

@@ -236,6 +236,13 @@ impl Page {
         self.bytes()[LEVEL] | self.bytes()[LEVEL + 64] | self.bytes()[self.size() - 1]
     }
 
+    /// Reads a byte of the cells at each eighth of a node, where a binary search takes its first three steps.
+    #[inline]
+    pub fn byte_of_each_eighth(&self) -> u8 {
+        let count = self.count();
+        (1..8).fold(0, |all, eighth| all | self.cell_bytes(count * eighth / 8)[CELL - 1])
+    }
+
     /// The position of the first cell that has a key.
     #[inline]
     pub fn first_key(&self) -> usize {
@@ -463,12 +470,35 @@ impl<'a> Bisection<'a> {
 
     #[inline]
     pub fn step(&mut self) {
-        if !self.is_done() {
+        self.compare_at(usize::midpoint(self.open.start, self.open.end));
+    }
+
+    #[inline]
+    fn compare_at(&mut self, position: usize) {
+        if self.open.contains(&position) {
             let Range { start, end } = self.open;
-            let middle = usize::midpoint(start, end);
-            let is_behind = compare(suffix(self.leaf.cell_bytes(middle)), self.rest).is_gt();
-            self.open = std::hint::select_unpredictable(is_behind, start..middle, middle + 1..end);
+            let is_behind = compare(suffix(self.leaf.cell_bytes(position)), self.rest).is_gt();
+            self.open = std::hint::select_unpredictable(is_behind, start..position, position + 1..end);
         }
+    }
+
+    /// The finished search for another key of the same leaf. It takes two comparisons if the keys are neighbours.
+    #[inline]
+    pub fn find_nearby(&self, key: &'a [u8], is_before: bool) -> Option<Self> {
+        let (mut search, behind) = (Self::new(self.leaf, key)?, self.open.start);
+        let guess = if is_before { behind.saturating_sub(2) } else { behind };
+        search.compare_at(guess);
+        search.compare_at(guess + 1);
+        while !search.is_done() {
+            search.step();
+        }
+        Some(search)
+    }
+
+    /// Whether it has ended before another search in its leaf.
+    #[inline]
+    pub fn is_before(&self, other: &Self) -> bool {
+        self.open.start < other.open.start
     }
 
     /// The result after the last step. `None` if all keys of the leaf are greater.

@@ -63,6 +63,20 @@ impl<'p> Pooled<'p> {
         self.pool.share(number, self.access).inspect(|_| self.hits += 1)
     }
 
+    /// A node that is about to be searched. Those of the two lowest levels are too many for the processor's cache.
+    #[inline]
+    fn node(&mut self, number: PageNo, level: u8) -> Option<&'p Page> {
+        let page = self.page(number)?;
+        black_box(page.byte_of_each_end());
+        if !is_node(page, level) {
+            return None;
+        }
+        if level <= 1 {
+            black_box(page.byte_of_each_eighth());
+        }
+        Some(page)
+    }
+
     /// The number of the leaf that has a cut.
     fn descend(&mut self, cut: Cut<'_>) -> Option<PageNo> {
         // The keys from that of a child on are in the child.
@@ -88,14 +102,14 @@ impl<'p> Pooled<'p> {
                 self.last_branch = Some((branch, position));
                 return Some(child);
             }
-            branch = self.page(child).filter(|page| is_node(page, branch.level() - 1))?;
+            branch = self.node(child, branch.level() - 1)?;
         }
     }
 
     /// Like [`super::search::Search::seek`], but `None` means that it gives up.
     pub fn seek(&mut self, cut: Cut<'_>, reverse: bool) -> Option<(Page, usize)> {
         let number = self.descend(cut)?;
-        let leaf = self.page(number).filter(|page| is_node(page, 0))?;
+        let leaf = self.node(number, 0)?;
         let position = count_before(leaf, cut)?.checked_sub(usize::from(reverse))?;
         (position < leaf.count()).then(|| (leaf.clone(), position))
     }
@@ -103,19 +117,29 @@ impl<'p> Pooled<'p> {
     /// Appends the last pair up to each key of a group.
     pub fn copy_last(&mut self, keys: &Packed, group: Range<usize>, copies: &mut Copies) {
         let keys = group.map(|number| keys.get(number));
-        let numbers: Vec<_> = keys.clone().map(|key| self.descend(Cut::After(key))).collect();
-        let leaves: Vec<_> = numbers.into_iter().map(|number| self.page(number?)).collect();
+        let numbers: Vec<_> = keys.map(|key| (self.descend(Cut::After(key)), key)).collect();
+        // Of several keys in one leaf, only the first one waits for memory.
+        let runs = numbers.chunk_by(|(a, _), (b, _)| a == b);
+        let leaves: Vec<_> = runs.clone().map(|run| self.page(run[0].0?)).collect();
         prefetch(leaves.iter().flatten().map(|leaf| leaf.byte_of_each_end()));
         let begin = |(leaf, key): (Option<&'p Page>, _)| Bisection::new(leaf.filter(|page| is_node(page, 0))?, key);
-        let mut searches: Vec<_> = leaves.into_iter().zip(keys).map(begin).collect();
+        let mut searches: Vec<_> = leaves.into_iter().zip(runs.clone().map(|run| run[0].1)).map(begin).collect();
         while searches.iter().flatten().any(|search| !search.is_done()) {
             prefetch(searches.iter().flatten().map(Bisection::next_byte));
             searches.iter_mut().flatten().for_each(Bisection::step);
         }
-        for search in &searches {
-            match search.as_ref().and_then(Bisection::found).filter(Cell::is_whole) {
-                Some(cell) => copies.push([cell.prefix, cell.suffix], cell.value),
-                None => copies.skip(),
+        let mut copy = |search: Option<&Bisection<'_>>| match search.and_then(Bisection::found).filter(Cell::is_whole) {
+            Some(cell) => copies.push([cell.prefix, cell.suffix], cell.value),
+            None => copies.skip(),
+        };
+        for (mut search, run) in searches.into_iter().zip(runs) {
+            copy(search.as_ref());
+            let mut descends = false;
+            for (_, key) in &run[1..] {
+                search = search
+                    .and_then(|last| last.find_nearby(key, descends).inspect(|it| descends = it.is_before(&last)));
+                self.hits += u64::from(search.is_some());
+                copy(search.as_ref());
             }
         }
     }

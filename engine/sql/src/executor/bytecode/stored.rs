@@ -1,7 +1,7 @@
 //! Rows as the store has them, from which a program decodes only the columns and rows that it comes to.
 //!
 //! Where a value begins follows from the lengths of those before it. Within one row, the processor must wait for each length
-//! before it can fetch the next. So this goes column by column through all rows, which do not depend on each other.
+//! before it can fetch the next. So this goes column by column through many rows, which do not depend on each other.
 
 use std::cell::RefCell;
 
@@ -10,6 +10,11 @@ use crate::algebra::Scan;
 use crate::error::Failure;
 use crate::schema::row::{self, direct};
 use crate::types::{SmolStr, Value, WordKind};
+
+knob! {
+    /// So many rows go through all columns together. They should stay in the processor's first cache.
+    GROUP = "scan.decoded_together", 64, at least 1
+}
 
 pub(in crate::executor) struct StoredRows<'a> {
     scan: &'a Scan,
@@ -73,10 +78,19 @@ impl<'a> StoredRows<'a> {
 
     fn find_starts(&self, column: usize) {
         let (mut starts, rows) = (self.starts.borrow_mut(), self.len());
-        while starts.len() < (column + 1) * rows {
-            let known = starts.len();
-            starts.extend_from_within(known - rows..);
-            starts[known..].iter_mut().for_each(|start| *start = row::after(&self.bytes, *start));
+        let (known, bytes) = (starts.len() / rows, &self.bytes[..]);
+        if column < known {
+            return;
+        }
+        starts.resize((column + 1) * rows, 0);
+        let group = GROUP.get();
+        for first in (0..rows).step_by(group) {
+            for column in known..=column {
+                let (before, own) = starts[(column - 1) * rows + first..].split_at_mut(rows);
+                for (start, before) in own[..group.min(rows - first)].iter_mut().zip(before) {
+                    *start = row::after(bytes, *before);
+                }
+            }
         }
     }
 }

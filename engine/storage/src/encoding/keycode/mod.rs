@@ -76,11 +76,26 @@ pub fn prefix_range(prefix: &[u8]) -> KeyRange {
     (Bound::Included(prefix.to_vec()), end)
 }
 
+/// Tests eight bytes at once. Keys are too short for `memchr` to pay.
+#[inline]
+fn first_zero(bytes: &[u8]) -> Option<usize> {
+    let (words, rest) = bytes.as_chunks::<8>();
+    for (number, word) in words.iter().enumerate() {
+        // Subtracting 1 sets the highest bit of a zero. Its borrow can mark later bytes too, but no earlier one.
+        let word = u64::from_le_bytes(*word);
+        let zeros = word.wrapping_sub(0x0101_0101_0101_0101) & !word & 0x8080_8080_8080_8080;
+        if zeros != 0 {
+            return Some(8 * number + zeros.trailing_zeros() as usize / 8);
+        }
+    }
+    rest.iter().position(|&byte| byte == 0).map(|position| 8 * words.len() + position)
+}
+
 /// Appends a byte string, escaped and terminated.
 #[inline]
 pub fn escape_into(bytes: &mut Vec<u8>, content: &[u8]) {
     let mut rest = content;
-    while let Some(position) = rest.iter().position(|&byte| byte == 0x00) {
+    while let Some(position) = first_zero(rest) {
         bytes.extend_from_slice(&rest[..=position]);
         bytes.push(0xff);
         rest = &rest[position + 1..];
@@ -100,7 +115,7 @@ pub fn unescape(bytes: &[u8]) -> Result<(Vec<u8>, &[u8]), Error> {
 pub fn unescape_into<'a>(content: &mut Vec<u8>, bytes: &'a [u8]) -> Result<&'a [u8], Error> {
     let mut rest = bytes;
     loop {
-        let Some(position) = rest.iter().position(|&byte| byte == 0x00) else {
+        let Some(position) = first_zero(rest) else {
             return Err(Error::Key("a byte string does not end".into()));
         };
         content.extend_from_slice(&rest[..position]);
