@@ -95,9 +95,9 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
         assert!(bugs.insert(name), "two bugs are named {name}");
     }
     // These folders are measured by `tools/plants/hunt`.
-    let hunted = series
-        .lines()
-        .filter(|line| ["blind-", "repaired/", "operations/"].iter().any(|folder| line.starts_with(folder)));
+    let hunted = series.lines().filter(|line| {
+        ["blind-", "repaired/", "operations/", "shortcuts/"].iter().any(|folder| line.starts_with(folder))
+    });
     let bugs = &bugs - &hunted.filter_map(|line| line.rsplit('/').next()).collect();
     let results = read("tools/plants/results.tsv");
     let measured: BTreeSet<&str> = results.lines().skip(1).filter_map(|line| line.split('\t').next()).collect();
