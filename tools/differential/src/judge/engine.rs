@@ -19,7 +19,7 @@ use engine_base::workers::Threads;
 use super::answer::Answer;
 
 /// The maximum number of steps of a statement. Longer statements would only slow the test down.
-const MAX_STEPS: u64 = 100_000;
+pub const MAX_STEPS: u64 = 100_000;
 
 const RESULT_CACHE_BYTES: usize = 1 << 20;
 

@@ -7,7 +7,7 @@ use engine::sql::Failure;
 use engine::storage::Engine;
 
 use super::answer::{Answer, Rows, same};
-use super::engine::{USUAL, answer, parsed};
+use super::engine::{MAX_STEPS, USUAL, answer, parsed};
 use super::{Mismatch, Session};
 use crate::ast::{Case, Control, Step};
 use crate::render::{Dialect, script};
@@ -71,11 +71,15 @@ fn judge_on(
             queries.push((position, text.sql.clone()));
         }
     }
+    // A join can have billions of rows. The limit is so high that a query which ends in memory must end here too.
+    let limit = format!("SET max_steps = {}", 100 * MAX_STEPS);
+    session.execute(&limit)?;
     let before: Vec<Answer> = queries.iter().map(|(_, sql)| run(&mut session, sql)).collect();
     drop(session);
     drop(database);
     let database = Database::open_any(directory.path(), engine, options)?;
     let mut session = database.session();
+    session.execute(&limit)?;
     for ((position, sql), before) in queries.iter().zip(before) {
         let after = run(&mut session, sql);
         let memory = judged.engine.ask(&parsed(sql), &[], USUAL);
@@ -83,8 +87,7 @@ fn judge_on(
         let fine = |a: &Answer, b: &Answer| {
             same(a, b, Rows::Bag)
                 || a.state().is_some() && a.state() == b.state()
-                || a.is_class("57")
-                || b.is_class("57")
+                || memory.is_class("57") && (a.is_class("57") || b.is_class("57"))
         };
         if !fine(&memory, &before) || !fine(&before, &after) {
             let sides = vec![
