@@ -53,9 +53,7 @@ fn matches(ctx: &Context<'_>, text: &str, pattern: &str, escape: Option<char>) -
     let mut tries = 0;
     loop {
         let (before, mut after) = (text.clone(), parts.clone());
-        match (after.next()?, text.next()) {
-            // Every exit reads the pattern to its end: a dangling escape character is an error whether or not the text
-            // matches.
+        match (after.next(), text.next()) {
             (None, None) => return Ok(true),
             (Some(Part::Any), _) => {
                 (text, parts) = (before, after);
@@ -64,15 +62,14 @@ fn matches(ctx: &Context<'_>, text: &str, pattern: &str, escape: Option<char>) -
             (Some(Part::One), Some(_)) => parts = after,
             (Some(Part::Char(wanted)), Some(c)) if wanted == c => parts = after,
             // A retry would have even less text.
-            (Some(_), None) => {
-                while after.next()?.is_some() {}
-                return Ok(false);
+            (Some(_), None) => return Ok(false),
+            // As in PostgreSQL, this is an error only for a text that has matched so far, and goes on.
+            (Some(Part::LoneEscape), Some(_)) => {
+                let message = "a LIKE pattern must not end with the escape character";
+                return Err(Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, message).into());
             }
             _ => {
-                let Some((from, rest)) = &mut retry else {
-                    while after.next()?.is_some() {}
-                    return Ok(false);
-                };
+                let Some((from, rest)) = &mut retry else { return Ok(false) };
                 from.next();
                 (text, parts) = (from.clone(), rest.clone());
                 tries += 1;
@@ -88,6 +85,8 @@ enum Part {
     Any,
     One,
     Char(char),
+    /// The escape character at the end of the pattern.
+    LoneEscape,
 }
 
 /// A pattern, parsed one part at a time.
@@ -97,16 +96,15 @@ struct Parts<'p> {
     escape: Option<char>,
 }
 
-impl Parts<'_> {
-    fn next(&mut self) -> Result<Option<Part>, Error> {
-        Ok(match self.chars.next() {
-            None => None,
-            Some(c) if Some(c) == self.escape => Some(Part::Char(self.chars.next().ok_or_else(|| {
-                Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, "a LIKE pattern must not end with the escape character")
-            })?)),
-            Some('%') => Some(Part::Any),
-            Some('_') => Some(Part::One),
-            Some(c) => Some(Part::Char(c)),
+impl Iterator for Parts<'_> {
+    type Item = Part;
+
+    fn next(&mut self) -> Option<Part> {
+        Some(match self.chars.next()? {
+            c if Some(c) == self.escape => self.chars.next().map_or(Part::LoneEscape, Part::Char),
+            '%' => Part::Any,
+            '_' => Part::One,
+            c => Part::Char(c),
         })
     }
 }
