@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::{Catalog, Object, Result, View, object_key};
 use crate::names::{QualifiedName, TEMPORARY};
-use crate::schema::{Column, Declared};
+use crate::schema::{Column, Declared, Table};
 use crate::syntax::ast::Expr;
 use crate::syntax::parse_expression;
 use crate::types::{DataType, Value};
@@ -143,15 +143,33 @@ pub(crate) fn complete(txn: &mut dyn Transaction) -> Result<()> {
 impl Catalog<'_> {
     /// The objects that may refer to something, by name. Like [`Catalog::objects`], this locks none of them.
     pub fn referrers(&self, referent: &Referent, read: Read) -> Result<Vec<(QualifiedName, Object)>> {
+        self.referrers_from("", referent, read)
+    }
+
+    /// Like [`Catalog::referrers`], but may leave out those whose stored names have another start.
+    fn referrers_from(&self, start: &str, referent: &Referent, read: Read) -> Result<Vec<(QualifiedName, Object)>> {
         if !is_complete(self.txn)? {
             return self.objects(read);
         }
         let (prefix, mut objects) = (referent.prefix()?, Vec::new());
-        for pair in self.txn.scan(keycode::prefix_range(&prefix), read)? {
+        for pair in self.txn.scan(keycode::prefix_range(&[&prefix, start.as_bytes()].concat()), read)? {
             let key = object_key(&String::from_utf8_lossy(&pair?.0[prefix.len()..]));
             objects.extend(self.objects_in((Bound::Included(key.clone()), Bound::Included(key)), read)?);
         }
         Ok(objects)
+    }
+
+    /// The table whose primary key has a name. Such a key is no object, because it needs no index.
+    pub fn table_of_key(&self, key: &QualifiedName) -> Result<Option<Table>> {
+        // The schemas of a thousand tenants can each have a key of this name.
+        let in_schema = QualifiedName::new(&key.schema, "").encode();
+        let named = self.referrers_from(&in_schema, &Referent::Called(key.name.clone()), Read::Data)?;
+        let has_it =
+            |table: &Table| !table.primary_key.is_empty() && table.name_of_part(&table.primary_key_name()) == *key;
+        Ok(named.into_iter().find_map(|(_, object)| match object {
+            Object::Table(table) if has_it(&table) => Some(table),
+            _ => None,
+        }))
     }
 
     /// Whether [`Catalog::referrers`] finds an object for all that it refers to.

@@ -26,7 +26,7 @@ impl Change<'_> {
         if let Constraint::PrimaryKey(columns) = &definition.constraint {
             let before = table.clone();
             // The storage key of every row changes, and with it the entries of all indexes.
-            Self::set_primary_key(table, definition.name.as_deref(), columns, &[])?;
+            self.set_primary_key(table, definition.name.as_deref(), columns, &[])?;
             return self.rewrite(&before, table, |_, _| Ok(()));
         }
         self.add_constraint(table, definition)?;

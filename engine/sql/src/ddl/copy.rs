@@ -71,7 +71,7 @@ impl Change<'_> {
             return Ok(());
         }
         if !model.primary_key.is_empty() {
-            Self::set_primary_key(
+            self.set_primary_key(
                 table,
                 None,
                 &model.primary_key.iter().map(|&at| model.columns[at].name.clone()).collect::<Vec<_>>(),

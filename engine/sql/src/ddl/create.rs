@@ -42,7 +42,7 @@ impl Change<'_> {
         }
         for definition in keys.iter().filter(primary) {
             if let Constraint::PrimaryKey(columns) = &definition.constraint {
-                Self::set_primary_key(&mut table, definition.name.as_deref(), columns, &create.columns)?;
+                self.set_primary_key(&mut table, definition.name.as_deref(), columns, &create.columns)?;
             }
         }
         for definition in keys.into_iter().filter(|def| !primary(&def)) {
@@ -153,6 +153,7 @@ impl Change<'_> {
     }
 
     pub(super) fn set_primary_key(
+        &self,
         table: &mut Table,
         name: Option<&str>,
         columns: &[String],
@@ -174,6 +175,8 @@ impl Change<'_> {
                 return Err(Error::new(SqlState::DUPLICATE_OBJECT, message).into());
             }
             table.key_name = Some(name.to_string());
+        } else if name.is_none() && self.is_postgres() && self.is_taken(table, &table.primary_key_name())? {
+            table.key_name = Some(self.free_name_of(table, "", "pkey")?);
         }
         for name in columns {
             let position = table.column_position(name)?;

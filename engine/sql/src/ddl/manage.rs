@@ -155,15 +155,15 @@ impl Change<'_> {
         id.map(|id| self.session().require_owner(id, &name).map(|()| Owned { name, id, object })).transpose()
     }
 
-    /// The table whose primary key has a name. Such a key is no object, because it needs no index.
+    /// The table whose primary key has a name.
     fn table_of_key(&self, key: &Name) -> Result<Option<QualifiedName>> {
         let schemas = key.schema.clone().map_or_else(|| self.session().schemas(), |schema| Ok(vec![schema]))?;
-        let has_it = |object: &Object| match object {
-            Object::Table(table) => !table.primary_key.is_empty() && table.primary_key_name() == key.name,
-            _ => false,
-        };
-        let mut objects = self.catalog().objects(Read::Data)?.into_iter();
-        Ok(objects.find(|(name, object)| has_it(object) && schemas.contains(&name.schema)).map(|(name, _)| name))
+        for schema in schemas {
+            if let Some(table) = self.catalog().table_of_key(&QualifiedName::new(&schema, &key.name))? {
+                return Ok(Some(table.qualified_name()));
+            }
+        }
+        Ok(None)
     }
 
     fn check_new_schema(&self, name: &str) -> Result<()> {

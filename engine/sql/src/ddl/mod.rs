@@ -227,7 +227,7 @@ impl Change<'_> {
     }
 
     fn free_name_of(&self, table: &Table, columns: &str, suffix: &str) -> Result<String> {
-        let mut number = 0;
+        let (mut number, namesakes) = (0, self.former_namesakes(table)?);
         loop {
             let digits = if number == 0 { String::new() } else { number.to_string() };
             let mut parts = [table.bare_name(), columns, suffix].map(String::from);
@@ -238,11 +238,32 @@ impl Change<'_> {
             let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
             // Leaves room for a number within the maximum length of a name.
             let name = parts.join("_").chars().take(100).collect::<String>() + &digits;
-            if self.object(&table.name_of_part(&name))?.is_none() && !table.has_part(&name) {
+            if !self.is_taken(table, &name)? && !namesakes.iter().chain([table]).any(|table| table.has_part(&name)) {
                 return Ok(name);
             }
             number += 1;
         }
+    }
+
+    /// The renamed tables that once had the name of this one, as far as their primary keys tell. Their constraints still have
+    /// names such as `t_a_fkey`, which PostgreSQL does not generate again.
+    fn former_namesakes(&self, table: &Table) -> Result<Vec<Table>> {
+        let (mut found, first) = (Vec::new(), format!("{}_pkey", table.bare_name()));
+        let mut key = first.clone();
+        while let Some(other) = self.catalog().table_of_key(&table.name_of_part(&key))? {
+            found.push(other);
+            key = format!("{first}{}", found.len());
+        }
+        found.retain(|other| other.id != table.id);
+        Ok(found)
+    }
+
+    /// Whether an object in the schema of a table has a name, or the primary key of another table there. A renamed table keeps
+    /// the name of its key.
+    fn is_taken(&self, table: &Table, name: &str) -> Result<bool> {
+        let name = table.name_of_part(name);
+        Ok(self.object(&name)?.is_some()
+            || self.catalog().table_of_key(&name)?.is_some_and(|other| other.id != table.id))
     }
 
     /// The table with its bound CHECK constraints.
