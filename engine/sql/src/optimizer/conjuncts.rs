@@ -106,17 +106,21 @@ pub(super) fn is_repeatable(expr: &Expr) -> bool {
 
 /// Like [`is_repeatable`], but the expression may lock rows of the table with this id.
 pub(super) fn is_repeatable_with_locks(expr: &Expr, table: Option<u32>) -> bool {
-    let mut is_repeatable = !expr.has_effects();
-    expr.walk(0, &mut |depth, part| match part {
-        Expr::Subquery(_) if depth >= MAX_COPIED_LEVELS => is_repeatable = false,
-        Expr::Subquery(subquery) if depth == 0 => subquery.plan.for_each_node(&mut |node| {
-            if let Node::Lock { locks, .. } = node {
-                is_repeatable &= locks.iter().all(|lock| Some(lock.table.id) == table);
-            }
-        }),
-        _ => {}
+    let (mut is_repeatable, mut levels, mut has_gate) = (!expr.has_effects(), 0, false);
+    expr.walk(0, &mut |depth, part| {
+        has_gate |= depth > 0 && part.is_gate();
+        let Expr::Subquery(subquery) = part else { return };
+        levels = levels.max(depth + 1);
+        if depth == 0 {
+            subquery.plan.for_each_node(&mut |node| {
+                if let Node::Lock { locks, .. } = node {
+                    is_repeatable &= locks.iter().all(|lock| Some(lock.table.id) == table);
+                }
+            });
+        }
     });
-    is_repeatable
+    // A gate has added a level to what the user has written.
+    is_repeatable && levels <= MAX_COPIED_LEVELS + usize::from(has_gate)
 }
 
 pub(super) fn has_query(expr: &Expr) -> bool {

@@ -25,7 +25,8 @@ use super::fallible::can_fail;
 use super::ranges::has_unknown_prefix;
 use super::unions::concatenated;
 use crate::algebra::{
-    Access, Expr, Join, JoinMethod, KeyRange, Node, PARTS_OF_OPERATOR, Scan, SortKey, Subquery, SubqueryKind, Unary,
+    Access, Binary, Expr, Join, JoinMethod, KeyRange, Node, PARTS_OF_OPERATOR, Scan, SortKey, Subquery, SubqueryKind,
+    Unary,
 };
 
 knob! {
@@ -53,7 +54,22 @@ impl Facts<'_> {
         if rows < FEWEST_ROWS.get() as f64 {
             return other;
         }
-        either(has_more_rows(&path, rows as i64), Node::Scan(Box::new(path)), other)
+        either(has_more_rows([&path], rows as i64), Node::Scan(Box::new(path)), other)
+    }
+
+    /// Takes the planned scans of a table, of which only so many rows will be read. If nearly each entry of a range gives a row,
+    /// the width of the range does not matter, and to look at it would cost more than the rows.
+    pub(super) fn without_needless_gates(&self, node: Node, count: f64) -> Node {
+        if let Some(path) = narrow_scan(&node) {
+            let narrow = Node::Scan(Box::new(path.clone()));
+            let is_needless = wide_scan(&node).is_some() && !path.access.ranges.iter().any(has_unknown_prefix) && {
+                let rows = self.estimate(&narrow).rows;
+                rows >= 0.9 * self.looked_at(path) && NARROW * count <= rows
+            };
+            return if is_needless { narrow } else { node };
+        }
+        let Node::Set { left, right, .. } = node else { return node };
+        concatenated(self.without_needless_gates(*left, count), self.without_needless_gates(*right, count))
     }
 
     /// The best path with an unknown prefix of a text, or also one with another unknown bound.
@@ -85,7 +101,7 @@ impl Facts<'_> {
         }
         // With n rows in the range, a sort looks up n, and the ordered path reads first / n of the table.
         let rows = first.map_or(rows, |first| rows.min((first * rows).sqrt()));
-        let is_wide = has_more_rows(&path, rows as i64);
+        let is_wide = has_more_rows([&path], rows as i64);
         *source = Node::Scan(Box::new(path));
         either(is_wide, Node::Sort { input: Box::new(input), keys, first: None }, ordered)
     }
@@ -101,22 +117,42 @@ impl Facts<'_> {
         if hash_joins(&narrow) < hash_joins(&wide) { either(is_wide, narrow, wide) } else { wide }
     }
 
+    /// A path for each operand of an OR, if some have a range of unknown width. Together they have each row of the scan once.
+    fn operands_of_unknown_width(&self, unplanned: &Scan) -> Option<Vec<Scan>> {
+        // Long lists of values would use up the budget for nothing.
+        let mut has_unknown_range = false;
+        unplanned.filter.as_ref()?.walk(0, &mut |_, part| {
+            has_unknown_range |= matches!(part, Expr::Between { .. } | Expr::Like { .. })
+                || part
+                    .as_comparison()
+                    .is_some_and(|(op, _, value)| op != Binary::Equal && !matches!(value, Expr::Constant(_)));
+        });
+        if !has_unknown_range || !self.planner.index_scan {
+            return None;
+        }
+        let paths = narrow_scans(&self.by_any_operands(unplanned)?);
+        paths.iter().flat_map(|path| &path.access.ranges).any(has_unknown_bound).then_some(paths)
+    }
+
     /// A gate, and an unplanned join that is right if the range is not wide. Its LIMIT drops no row, but the estimates see it.
     fn with_narrow_range(&self, join: &Join) -> Option<(Expr, Join)> {
         let mut scans = Vec::new();
         scans_of(join, &mut scans)?;
-        let (nth, path) =
-            scans.iter().enumerate().find_map(|(nth, scan)| Some((nth, self.path_of_unknown_width(scan, true)?)))?;
-        let others = scans.iter().enumerate().filter(|(other, _)| *other != nth);
+        let numbered = || scans.iter().enumerate();
+        let (nth, paths) = numbered()
+            .find_map(|(nth, scan)| Some((nth, vec![self.path_of_unknown_width(scan, true)?])))
+            .or_else(|| numbered().find_map(|(nth, scan)| Some((nth, self.operands_of_unknown_width(scan)?))))?;
+        let others = numbered().filter(|(other, _)| *other != nth);
         let rows = others.map(|(_, scan)| self.rows(&scan.table)).fold(0.0, f64::max).sqrt() * NARROW;
-        let rows = rows.min(self.looked_at(&path) / NARROW);
+        let rows = rows.min(paths.iter().map(|path| self.looked_at(path)).sum::<f64>() / NARROW);
         let (mut narrow, mut size) = (Node::Join(Box::new(join.clone())), 2 * scans.len() * PARTS_OF_OPERATOR);
         narrow.walk(0, &mut |_, _| size += 1);
         if rows < FEWEST_ROWS.get() as f64 || !self.budget.reserve(size) {
             return None;
         }
-        let (is_wide, limit) = (has_more_rows(&path, rows as i64), Some(Expr::Constant((rows as i64).into())));
-        *leaves_of(&mut narrow)[nth] = Node::Limit { input: Box::new(Node::Scan(Box::new(path))), offset: None, limit };
+        let (is_wide, limit) = (has_more_rows(&paths, rows as i64), Some(Expr::Constant((rows as i64).into())));
+        *leaves_of(&mut narrow)[nth] =
+            Node::Limit { input: Box::new(one_after_another(paths.into_iter())), offset: None, limit };
         let Node::Join(narrow) = narrow else { unreachable!("only a leaf has changed") };
         Some((is_wide, *narrow))
     }
@@ -158,15 +194,32 @@ fn hash_joins(plan: &Node) -> usize {
     count
 }
 
-/// What is below the projections and filters that a plan begins with, as far as they can be copied.
+/// What is below the projections, filters and groups that a plan begins with, as far as they can be copied.
 fn source_of(node: &mut Node) -> &mut Node {
-    let mut passes = matches!(node, Node::Project { .. } | Node::Filter { .. });
+    let mut passes =
+        matches!(node, Node::Project { .. } | Node::Filter { .. } | Node::Distinct { .. } | Node::Aggregate(_));
     node.for_each_expr(&mut |expr| passes = passes && !expr.has_effects() && !has_query(expr));
     if !passes {
         return node;
     }
-    let (Node::Project { input, .. } | Node::Filter { input, .. }) = node else { unreachable!("it passes") };
-    source_of(input)
+    match node {
+        Node::Project { input, .. } | Node::Filter { input, .. } | Node::Distinct { input } => source_of(input),
+        Node::Aggregate(aggregate) => source_of(&mut aggregate.input),
+        _ => unreachable!("it passes"),
+    }
+}
+
+/// The [narrow scan](narrow_scan) of each part of what [`Facts::by_any_operands`] has made.
+fn narrow_scans(node: &Node) -> Vec<Scan> {
+    match (narrow_scan(node), node) {
+        (Some(scan), _) => vec![scan.clone()],
+        (None, Node::Set { left, right, .. }) => [narrow_scans(left), narrow_scans(right)].concat(),
+        (None, other) => unreachable!("{other:?} is no union of scans"),
+    }
+}
+
+fn one_after_another(scans: impl Iterator<Item = Scan>) -> Node {
+    scans.map(|scan| Node::Scan(Box::new(scan))).reduce(concatenated).expect("there is a scan")
 }
 
 /// A single scan, or the one for a narrow range in what [`Facts::gated`] has made.
@@ -187,10 +240,12 @@ pub(super) fn has_unknown_bound(range: &KeyRange) -> bool {
     })
 }
 
-/// Whether the ranges of a scan have more than so many rows. That cannot fail, because a bound that fails only widens its range.
-fn has_more_rows(scan: &Scan, rows: i64) -> Expr {
-    let access = Access { only: scan.access.index.is_some(), ..scan.access.clone() };
-    let mut input = Node::Scan(Box::new(Scan { columns: Vec::new(), access, filter: None, ..scan.clone() }));
+/// Whether the ranges of some scans have more than so many rows. That cannot fail, because a bound that fails only widens its range.
+fn has_more_rows<'s>(scans: impl IntoIterator<Item = &'s Scan>, rows: i64) -> Expr {
+    let mut input = one_after_another(scans.into_iter().map(|scan| {
+        let access = Access { only: scan.access.index.is_some(), ..scan.access.clone() };
+        Scan { columns: Vec::new(), access, filter: None, ..scan.clone() }
+    }));
     input.shift_outer(1);
     let plan = Node::Limit { input: Box::new(input), offset: Some(Expr::Constant(rows.into())), limit: None };
     Expr::Subquery(Box::new(Subquery::new(SubqueryKind::Exists, plan)))

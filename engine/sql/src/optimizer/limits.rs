@@ -4,11 +4,11 @@
 //! windows that do not look ahead, and it goes into each branch of a UNION ALL. A condition such as `row_number() OVER (…) <= 10` is a
 //! LIMIT too. Without a sort, a LIMIT or an EXISTS favours lookups over hash tables.
 
-use super::conjuncts::parts;
+use super::conjuncts::{all, divide, filtered, has_query, parts};
 use super::facts::Facts;
 use super::fallible;
 use super::order::below;
-use crate::algebra::{Binary, Expr, JoinMethod, Node, Scan, SetOperator, SortKey, Wait};
+use crate::algebra::{Binary, Expr, JoinKind, JoinMethod, Node, Scan, SetOperator, SortKey, Wait};
 use crate::functions::window::{Edge, Unit, WindowFunction};
 use crate::functions::{self, Function};
 use crate::types::{DataType, Value};
@@ -51,16 +51,21 @@ impl Facts<'_> {
                 }
             }
             other => match first(offset, limit) {
-                Some(first) => self.for_any_rows(other, expected_count(&first)),
+                Some(first) => self.for_any_rows(other, &first),
                 None => self.plan(other),
             },
         }
     }
 
     /// Plans for so many rows in any order. A hash table is not worth building for a few of them.
-    pub(super) fn for_any_rows(&self, node: Node, count: f64) -> Node {
-        if matches!(node, Node::Scan(_)) || !can_stream(&node) || node.has_effects() {
+    pub(super) fn for_any_rows(&self, node: Node, first: &Expr) -> Node {
+        if !can_stream(&node) || node.has_effects() {
             return self.plan(node);
+        }
+        let count = expected_count(first);
+        if let Node::Scan(_) = node {
+            let (scans, is_certain) = (self.plan(node), matches!(first, Expr::Constant(Value::Integer(_))));
+            return if is_certain { self.without_needless_gates(scans, count) } else { scans };
         }
         let whole = self.plan(node.clone());
         let part = count / self.estimate(&whole).rows.max(1.0);
@@ -88,6 +93,15 @@ impl Facts<'_> {
 
     /// Turns the joins above the first table into lookups, and returns its scan. `None` if a join has no index.
     fn with_lookups<'n>(&self, node: &'n mut Node) -> Option<&'n mut Scan> {
+        // A lookup takes no condition with a subquery, but that of an inner join can as well follow it.
+        if let Node::Join(join) = node
+            && join.kind == JoinKind::Inner
+            && let Some(on) = join.on.take_if(|on| has_query(on) && !on.has_effects())
+        {
+            let (own, above) = divide(parts(Some(on)), &self.budget, |part| (!has_query(part)).then(|| part.clone()));
+            join.on = all(own);
+            *node = filtered(std::mem::replace(node, Node::Nothing { width: 0 }), above);
+        }
         match node {
             Node::Scan(scan) => Some(scan),
             Node::Project { input, .. } | Node::Filter { input, .. } | Node::Distinct { input } => {

@@ -119,7 +119,7 @@ impl Facts<'_> {
         let mut node = prune(node);
         self.subqueries(&mut node);
         // The join order puts projections between joins, so prune again.
-        prune(if exists { self.for_any_rows(node, 1.0) } else { self.plan(node) })
+        prune(if exists { self.for_any_rows(node, &Expr::Constant(1_i64.into())) } else { self.plan(node) })
     }
 
     /// Optimizes the subqueries in the expressions of a plan.
@@ -147,10 +147,12 @@ impl Facts<'_> {
             Node::Aggregate(mut aggregate) => {
                 let ends = self.ends(&aggregate);
                 aggregate.input = self.plan(aggregate.input);
-                match ends {
-                    Some((ends, cost)) if cost <= self.estimate(&aggregate.input).cost => ends,
-                    _ => self.aggregated(*aggregate),
-                }
+                let ends = ends.filter(|(_, scans)| {
+                    // The best path can know better how rare the rows are, as from the values of an IN.
+                    let all = self.estimate(&aggregate.input);
+                    scans.iter().map(|scan| scan.cost / scan.rows.min(all.rows).max(1.0)).sum::<f64>() <= all.cost
+                });
+                ends.map_or_else(|| self.aggregated(*aggregate), |(ends, _)| ends)
             }
             Node::Sort { input, keys, first: None } => self.sort(*input, keys, None),
             Node::Limit { input, offset, limit } => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::access::is_covered;
 use super::conjuncts::parts;
-use super::estimate::{CACHED_ROWS, penalty, sort_cost};
+use super::estimate::{CACHED_ROWS, Estimate, penalty, sort_cost};
 use super::facts::Facts;
 use super::gates::wide_scan;
 use super::graph::Method;
@@ -370,14 +370,15 @@ impl Facts<'_> {
         Node::Aggregate(Box::new(aggregate))
     }
 
-    /// MIN and MAX over an unplanned scan as the first row of an index each, and the cost of that. `None` if that is impossible.
-    pub fn ends(&self, aggregate: &Aggregate) -> Option<(Node, f64)> {
+    /// MIN and MAX over an unplanned scan as the first row of an index each, and the estimates of these whole scans. `None` if that is
+    /// impossible.
+    pub fn ends(&self, aggregate: &Aggregate) -> Option<(Node, Vec<Estimate>)> {
         let Node::Scan(scan) = &aggregate.input else { return None };
         if !aggregate.groups.is_empty() || aggregate.calls.is_empty() || aggregate.calls.len() > 4 {
             return None;
         }
         let mut joined: Option<Node> = None;
-        let mut cost = 0.0;
+        let mut estimates = Vec::new();
         for call in &aggregate.calls {
             let descending = match call.function {
                 AggregateFunction::Min => false,
@@ -396,8 +397,7 @@ impl Facts<'_> {
             if !self.arrange_scan(&mut scan, &keys) {
                 return None;
             }
-            let estimate = self.estimate(&Node::Scan(scan.clone()));
-            cost += estimate.cost / estimate.rows.max(1.0);
+            estimates.push(self.estimate(&Node::Scan(scan.clone())));
             let limit = Some(Expr::Constant(Value::Integer(1)));
             let input = Node::Limit { input: Box::new(Node::Scan(scan)), offset: None, limit };
             let one = Aggregate { input, calls: vec![call.clone()], ..aggregate.clone() };
@@ -410,7 +410,7 @@ impl Facts<'_> {
                 }
             });
         }
-        Some((joined?, cost))
+        Some((joined?, estimates))
     }
 }
 

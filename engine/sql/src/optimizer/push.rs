@@ -100,8 +100,10 @@ pub(super) fn push(node: Node, conditions: Vec<Expr>, budget: &PlanBudget<'_>) -
         }
         // Filtering the left side is enough for INTERSECT and EXCEPT; UNION returns rows of both.
         Node::Set { operator, all, left, right } => {
+            let keeps_all_rows = operator == SetOperator::Union && all;
             let (below, above) = divide(conditions, budget, |condition| {
-                budget.reserve(condition.size()).then(|| of_equals(condition)).flatten()
+                let may_move = !can_fail(condition) && (keeps_all_rows || is_of_equals(condition));
+                (may_move && budget.reserve(condition.size())).then(|| condition.clone())
             });
             let also_right = if operator == SetOperator::Union { below.clone() } else { Vec::new() };
             let (left, right) = (push(*left, below, budget), push(*right, also_right, budget));
@@ -156,6 +158,8 @@ fn is_of_equals(condition: &Expr) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
     match condition {
         Expr::Call(..) if condition.is_attempt() || condition.as_membership().is_some() => {}
+        // IN compares its left side like `=`.
+        Expr::Subquery(subquery) if subquery.outer.is_empty() && !condition.has_effects() => {}
         Expr::Cast(..)
         | Expr::Call(..)
         | Expr::Subquery(_)

@@ -14,9 +14,10 @@
 use std::ops::Bound;
 
 use super::conjuncts::{has_query, is_fixed, is_known, is_repeatable, is_repeatable_with_locks};
+use super::unnest::sought;
 use crate::algebra::{
-    Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Is, KeyRange, Node, Quantifier, Scan, Subquery,
-    SubqueryKind, can_fail, count_visits,
+    Aggregate, AggregateCall, AggregateMethod, Binary, Expr, Is, KeyRange, Node, Scan, Subquery, SubqueryKind,
+    can_fail, count_visits,
 };
 use crate::functions::{AFTER_PREFIX, AggregateFunction, Function, LIKE_PREFIX, Scalar};
 use crate::types::{DataType, Value};
@@ -195,12 +196,7 @@ fn array_for(column: usize, scan: &Scan, conditions: &[&Expr]) -> Option<Expr> {
     let is_column = |expr: &Expr| matches!(expr, Expr::Column(position) if scan.columns[*position] == column);
     conditions.iter().find_map(|condition| match condition {
         Expr::Subquery(subquery) => {
-            let compared = match &subquery.kind {
-                SubqueryKind::In { row } if let [only] = &row[..] => only,
-                SubqueryKind::Quantified { expr, op: Binary::Equal, quantifier: Quantifier::Any } => expr,
-                _ => return None,
-            };
-            let is_possible = is_column(compared) && subquery.outer.is_empty() && is_repeatable(condition);
+            let is_possible = is_column(sought(subquery)?) && subquery.outer.is_empty() && is_repeatable(condition);
             (is_possible && !scan.table.columns[column].datatype.is_array()).then(|| collected(subquery.plan.clone()))
         }
         _ => condition

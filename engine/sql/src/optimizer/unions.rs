@@ -32,11 +32,15 @@ impl Facts<'_> {
         if is_final || self.looked_at(&single) <= FEW_ROWS {
             return Node::Scan(Box::new(single));
         }
-        let conditions = parts(unplanned.filter.clone());
-        let union = (0..conditions.len()).find_map(|nth| self.by_operands(unplanned, &conditions, nth));
         let is_cheaper =
             |union: &Node| self.estimate(union).cost < self.estimate(&Node::Scan(Box::new(single.clone()))).cost;
-        union.filter(is_cheaper).unwrap_or_else(|| self.gated(unplanned, single))
+        self.by_any_operands(unplanned).filter(is_cheaper).unwrap_or_else(|| self.gated(unplanned, single))
+    }
+
+    /// A scan for each operand of the first OR whose operands all have a path.
+    pub(super) fn by_any_operands(&self, unplanned: &Scan) -> Option<Node> {
+        let conditions = parts(unplanned.filter.clone());
+        (0..conditions.len()).find_map(|nth| self.by_operands(unplanned, &conditions, nth))
     }
 
     /// Plans a join as it is, or for each branch of a union if that is cheaper.

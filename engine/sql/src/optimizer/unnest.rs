@@ -11,6 +11,7 @@
 
 use super::conjuncts::{all, filtered, parts};
 use super::depth;
+use super::estimate::has_key;
 use super::fallible::{can_fail, plan_can_fail};
 use super::push::{may_substitute, substitute};
 use crate::algebra::{
@@ -43,7 +44,7 @@ pub(super) fn unnest(node: Node, budget: &PlanBudget<'_>) -> Node {
                         let method = JoinMethod::NestedLoop;
                         input = Node::Join(Box::new(Join { left: input, right, kind, on, method }));
                     }
-                    Err(condition) => rest.push(*condition),
+                    Err(condition) => rest.push(as_lookup(&condition).unwrap_or(*condition)),
                 }
             }
             filtered(input, rest)
@@ -134,6 +135,30 @@ fn semijoin(condition: Expr, input: &Node, budget: &PlanBudget<'_>) -> Result<Se
     match parts_of(subquery, input, anti, budget) {
         Some((right, on)) => Ok((right, kind, on)),
         None => Err(Box::new(condition)),
+    }
+}
+
+/// `a IN (SELECT key FROM t WHERE …)` as `EXISTS (SELECT FROM t WHERE … AND key = a)`, if the subquery reads the enclosing row.
+/// The IN would collect all keys again for each such row. It can be unknown where EXISTS is false, but a filter drops the row either way.
+fn as_lookup(condition: &Expr) -> Option<Expr> {
+    let Expr::Subquery(subquery) = condition else { return None };
+    let Expr::Column(column) = *sought(subquery)? else { return None };
+    let Node::Project { input, exprs } = &subquery.plan else { return None };
+    let Node::Filter { input: table, .. } = &**input else { return None };
+    let is_key = matches!(&**table, Node::Scan(scan) if has_key(scan, 0, exprs.iter()));
+    let is_correlated = subquery.outer.iter().any(|(level, _)| *level == 1);
+    (is_key && is_correlated && !condition.has_effects()).then(|| {
+        let equal = Expr::Binary(Binary::Equal, Box::new(exprs[0].clone()), Box::new(Expr::Outer { level: 1, column }));
+        Expr::Subquery(Box::new(Subquery::new(SubqueryKind::Exists, filtered((**input).clone(), vec![equal]))))
+    })
+}
+
+/// The single value that an IN or an `= ANY` looks for.
+pub(super) fn sought(subquery: &Subquery) -> Option<&Expr> {
+    match &subquery.kind {
+        SubqueryKind::In { row } if let [only] = &row[..] => Some(only),
+        SubqueryKind::Quantified { expr, op: Binary::Equal, quantifier: Quantifier::Any } => Some(expr),
+        _ => None,
     }
 }
 
