@@ -234,7 +234,8 @@ impl Count {
         let retired = scan.retired.iter().filter(|(start, _)| key.starts_with(start)).map(|(_, position)| *position);
         match retired.min() {
             Some(position) => self.add_history(scan, position, bytes),
-            None => self.rows += u64::from(key.starts_with(&scan.rows)),
+            // For so few bytes, `starts_with` and its call of `memcmp` would take half of the count's time.
+            None => self.rows += u64::from(key.iter().take(scan.rows.len()).eq(&scan.rows)),
         }
     }
 
