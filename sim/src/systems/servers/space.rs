@@ -113,7 +113,8 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     let may_need_steps = small.iter().any(|machine| estimate(machine) > CERTAIN_DELETION);
     table.empty(removal, may_need_steps).await?;
     for (machine, before) in small.iter().zip(before) {
-        let has_shrunk = world.within(10, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
+        let seconds = seconds_to_shrink(world, before / machine.store.get().page_size() as u64);
+        let has_shrunk = world.within(seconds, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
         require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
             format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
         })?;
@@ -121,6 +122,13 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     world.heal();
     sleep(MOMENT).await;
     Ok(table.run("CREATE TABLE IF NOT EXISTS filler (k int PRIMARY KEY, v text)").await?)
+}
+
+/// A knob can limit a step of shrinking to one page, and on a full disk each step may need the two syncs of a checkpoint.
+fn seconds_to_shrink(world: &World, pages: u64) -> u64 {
+    let environment = &world.scenario.environment;
+    let steps = environment.knobs.get("btree.shrink_pages").map_or(0, |step| pages / *step as u64);
+    10 + 2 * steps * environment.disks.map_or(0, |disks| u64::from(disks.sync_us)) / 1_000_000
 }
 
 fn leave_free(world: &World, machine: &Machine, bytes: u64) {
