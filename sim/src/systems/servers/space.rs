@@ -34,6 +34,7 @@ const MOMENT: Duration = Duration::from_millis(700);
 /// A full node must take a DELETE whose estimate is at most this, which is half of the least reserve.
 const CERTAIN_DELETION: u64 = 1 << 20;
 const DELETE_ALL: &str = "DELETE FROM filler";
+const VACUUM_FULL: &str = "VACUUM FULL";
 
 pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
     // The stage of a gateway that has crashed holds the watermark until the leader abandons it.
@@ -113,7 +114,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     let may_need_steps = small.iter().any(|machine| estimate(machine) > CERTAIN_DELETION);
     table.empty(removal, may_need_steps).await?;
     for (machine, before) in small.iter().zip(before) {
-        let seconds = seconds_to_shrink(world, before / machine.store.get().page_size() as u64);
+        let seconds = 10 + time_of_small_steps(world, machine).as_secs();
         let has_shrunk = world.within(seconds, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
         require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
             format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
@@ -124,11 +125,12 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     Ok(table.run("CREATE TABLE IF NOT EXISTS filler (k int PRIMARY KEY, v text)").await?)
 }
 
-/// A knob can limit a step of shrinking to one page, and on a full disk each step may need the two syncs of a checkpoint.
-fn seconds_to_shrink(world: &World, pages: u64) -> u64 {
-    let environment = &world.scenario.environment;
+/// What a knob adds to the time in which a store shrinks. It can limit a step to one page, and a step may need two syncs.
+pub(super) fn time_of_small_steps(world: &World, machine: &Machine) -> Duration {
+    let (environment, pages) =
+        (&world.scenario.environment, store_size(machine) / machine.store.get().page_size() as u64);
     let steps = environment.knobs.get("btree.shrink_pages").map_or(0, |step| pages / *step as u64);
-    10 + 2 * steps * environment.disks.map_or(0, |disks| u64::from(disks.sync_us)) / 1_000_000
+    Duration::from_secs(2 * steps * environment.disks.map_or(0, |disks| u64::from(disks.sync_us)) / 1_000_000)
 }
 
 fn leave_free(world: &World, machine: &Machine, bytes: u64) {
@@ -137,7 +139,7 @@ fn leave_free(world: &World, machine: &Machine, bytes: u64) {
     machine.disk.set_capacity(Some(machine.disk.used() + bytes));
 }
 
-fn store_size(machine: &Machine) -> u64 {
+pub(super) fn store_size(machine: &Machine) -> u64 {
     machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum()
 }
 
@@ -157,6 +159,9 @@ impl Table<'_> {
     /// A full leader can hand over at any time, and the locks of a statement go with it.
     async fn run(&self, sql: &str) -> Result<(), Failure> {
         let mut connection = Connection::open(self.world, &self.gateway).await?;
+        if sql == VACUUM_FULL {
+            connection.patience += time_of_small_steps(self.world, &self.gateway);
+        }
         match connection.query(sql).await {
             Err(failure) if failure.state() == Some(SqlState::SERIALIZATION_FAILURE) => connection.query(sql).await,
             answer => answer,
@@ -204,7 +209,7 @@ impl Table<'_> {
             answer => answer.map_err(|failure| broken(removal, failure))?,
         }
         self.rows = 0;
-        self.run("VACUUM FULL").await.map_err(|failure| broken("VACUUM FULL", failure))
+        self.run(VACUUM_FULL).await.map_err(|failure| broken(VACUUM_FULL, failure))
     }
 
     async fn wait_for_other_leader(&self, full: &[Rc<Machine>]) -> Result<(), Broken> {

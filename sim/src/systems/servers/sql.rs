@@ -33,6 +33,8 @@ pub struct Connection<'w> {
     /// The payloads of the notifications so far.
     pub notifications: Vec<String>,
     pub cancel_key: Option<CancelKey>,
+    /// How long it waits for an answer.
+    pub patience: Duration,
 }
 
 impl<'w> Connection<'w> {
@@ -53,6 +55,7 @@ impl<'w> Connection<'w> {
             prepared: BTreeMap::new(),
             notifications: Vec::new(),
             cancel_key: None,
+            patience: PATIENCE,
         };
         let mut all = vec![("user", "orrery")];
         all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));
@@ -103,7 +106,7 @@ impl<'w> Connection<'w> {
     }
 
     async fn exchange(&mut self, message: &[u8]) -> Result<Vec<TextResult>, Failure> {
-        let runtime = &self.world.runtime;
+        let (runtime, patience) = (&self.world.runtime, self.patience);
         let exchange = async {
             self.socket.write_all(message).await.and(self.socket.flush().await).map_err(|_| Failure::Lost)?;
             self.awaits_answer = true;
@@ -111,7 +114,7 @@ impl<'w> Connection<'w> {
             self.awaits_answer = false;
             answer
         };
-        runtime.timeout(PATIENCE, exchange).await.unwrap_or(Err(Failure::Lost))
+        runtime.timeout(patience, exchange).await.unwrap_or(Err(Failure::Lost))
     }
 
     async fn answer(&mut self) -> Result<Vec<TextResult>, Failure> {

@@ -26,6 +26,7 @@ use super::odd_node;
 use super::overload;
 use super::password;
 use super::run::settle;
+use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Draw, chance};
@@ -410,8 +411,6 @@ async fn vacuum(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     settle(world).await?;
     let mut operator = Connection::open(world, machine).await?;
     let mut reader = Connection::open(world, &world.any_member()).await?;
-    let size =
-        || machine.disk.files().iter().filter(|(path, _)| path.starts_with(STORE)).map(|(_, size)| size).sum::<u64>();
     operator.query("CREATE TABLE dead (k int, v text)").await?;
     // Files shrink by whole pages.
     let rows = 16 * machine.store.get().page_size().div_ceil(4_096);
@@ -423,15 +422,16 @@ async fn vacuum(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     checkpoint(&mut operator, machine).await?;
     reader.query("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE trials").await?;
     operator.query("DELETE FROM dead").await?;
+    operator.patience += time_of_small_steps(world, machine);
     operator.query("VACUUM FULL").await?;
-    let (found, before) = (reader.query("SELECT count(*) FROM dead").await?, size());
+    let (found, before) = (reader.query("SELECT count(*) FROM dead").await?, store_size(machine));
     require(found == [rows.to_string()], || {
         format!("after VACUUM FULL, an open transaction counts {found:?} rows instead of {rows}")
     })?;
     reader.query("COMMIT").await?;
     operator.query("DROP TABLE dead").await?;
     operator.query("VACUUM FULL").await?;
-    let after = size();
+    let after = store_size(machine);
     require(after + 48_000 < before, || {
         format!("without {rows} rows of 4 kB, the store has {after} bytes; it had {before}")
     })
