@@ -234,7 +234,7 @@ impl Count {
         let retired = scan.retired.iter().filter(|(start, _)| key.starts_with(start)).map(|(_, position)| *position);
         match retired.min() {
             Some(position) => self.add_history(scan, position, bytes),
-            // For so few bytes, `starts_with` and its call of `memcmp` would take half of the count's time.
+            // The prefix has only a few bytes, and `starts_with` would call `memcmp` for each version.
             None => self.rows += u64::from(key.iter().take(scan.rows.len()).eq(&scan.rows)),
         }
     }

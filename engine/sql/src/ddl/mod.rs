@@ -258,7 +258,7 @@ impl Change<'_> {
         Ok(found)
     }
 
-    /// Whether an object in the schema of a table has a name, or the primary key of another table there. A renamed table keeps
+    /// Whether a name is in use in the table's schema, by an object or by another table's primary key. A renamed table keeps
     /// the name of its key.
     fn is_taken(&self, table: &Table, name: &str) -> Result<bool> {
         let name = table.name_of_part(name);

@@ -148,7 +148,7 @@ impl Facts<'_> {
                 let ends = self.ends(&aggregate);
                 aggregate.input = self.plan(aggregate.input);
                 let ends = ends.filter(|(_, scans)| {
-                    // The best path can know better how rare the rows are, as from the values of an IN.
+                    // The cheapest path may estimate the rows better: for `a IN (SELECT …)`, it counts the subquery's values.
                     let all = self.estimate(&aggregate.input);
                     scans.iter().map(|scan| scan.cost / scan.rows.min(all.rows).max(1.0)).sum::<f64>() <= all.cost
                 });
