@@ -4,6 +4,9 @@
 //! table again, in steps, when half as much was written to it as it had, or when a part of it was retired. That reads at most three
 //! versions for each one that is written. The figures are local and only in memory: after a start, the first write to a table leads
 //! to a count.
+//!
+//! A count follows a load, just when the first queries arrive. So it takes only one step in each tick, unless a VACUUM waits for it
+//! or the store is larger than the limit of the history.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,6 +16,9 @@ use crate::storage::Storage;
 /// The part that all keys of a table begin with.
 pub(super) type Prefix = Vec<u8>;
 
+/// After so many pauses, all counts that are due go on at full speed. That limits how much later a table gets new statistics.
+const MAX_PAUSES: u32 = 64;
+
 #[derive(Default)]
 pub(super) struct Census {
     tables: BTreeMap<Prefix, Table>,
@@ -21,6 +27,10 @@ pub(super) struct Census {
     /// The count of the first of them.
     count: Option<Count>,
     finished: u64,
+    /// Whether the count waits for the next tick.
+    is_paused: bool,
+    /// The pauses since no count was due.
+    pauses: u32,
 }
 
 #[derive(Default)]
@@ -50,9 +60,13 @@ impl Census {
         }
     }
 
-    /// Counts some more versions. Returns whether more are left.
-    pub fn step<S: Storage>(&mut self, store: &Store<S>) -> Result<bool, mvcc::Error> {
-        let Some(prefix) = self.due.front() else { return Ok(false) };
+    pub fn tick(&mut self) {
+        self.is_paused = false;
+    }
+
+    /// Counts some more versions, unless the count is paused. Returns whether the next step should follow at once.
+    pub fn step<S: Storage>(&mut self, store: &Store<S>, is_urgent: impl Fn() -> bool) -> Result<bool, mvcc::Error> {
+        let Some(prefix) = self.due.front().filter(|_| !self.is_paused) else { return Ok(false) };
         let table = self.tables.get_mut(prefix).expect("a table stays while it is due");
         let count = match &mut self.count {
             Some(count) => count,
@@ -65,8 +79,14 @@ impl Census {
             table.found = self.count.take();
             self.due.pop_front();
             self.finished += 1;
+        } else if self.pauses < MAX_PAUSES && !is_urgent() {
+            self.is_paused = true;
+            self.pauses += 1;
         }
-        Ok(!self.due.is_empty())
+        if self.due.is_empty() {
+            self.pauses = 0;
+        }
+        Ok(!self.due.is_empty() && !self.is_paused)
     }
 
     /// A step check: a table that is marked without being queued would never be counted again.

@@ -92,6 +92,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     pub(super) fn tick_retention(&mut self) -> Result<(), Error> {
+        if let Some(collector) = &mut self.collector {
+            collector.census.tick();
+        }
         let is_due = self.gateway.now.is_multiple_of(self.report_ticks()) || self.gateway.wanted_vacuum().is_some();
         if let Some(mut collector) = self.collector.take_if(|_| is_due) {
             let result = self.report(&mut collector).and_then(|()| self.decide(&mut collector));
@@ -195,6 +198,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
 }
 
 impl Collector {
+    /// Does a step of the census. That is urgent if a VACUUM waits for it, or if the history may be above its limit.
+    pub fn continue_count<S: Storage>(&mut self, store: &Store<S>) -> Result<bool, mvcc::Error> {
+        self.census.step(store, || self.next_vacuum.is_some() || store.storage().status().size > self.limits.bytes)
+    }
+
     /// The VACUUM to propose now.
     fn take_vacuum(&mut self, reports: &[ReadersReport]) -> Option<Vacuum> {
         if self.next_vacuum.is_none() {

@@ -265,7 +265,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             self.advance()?;
         }
         let counts = match &mut self.collector {
-            Some(collector) => collector.census.step(&self.machine.store())?,
+            Some(collector) => collector.continue_count(&self.machine.store())?,
             None => false,
         };
         let has_written = [collected, shrunk].contains(&Some(Progress::More));

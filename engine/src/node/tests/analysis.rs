@@ -79,3 +79,22 @@ fn an_estimate_does_not_outlive_its_types_or_its_table() {
     while rest(&mut group) > 0 {}
     assert_eq!(estimates(&group), 1);
 }
+
+/// A step reads one version here, so the count takes over 100 steps.
+#[test]
+fn a_count_takes_its_time_unless_it_is_urgent() {
+    crate::knob::all().into_iter().find(|knob| knob.name == "mvcc.count_step").unwrap().set(1);
+    let rests_until_statistics = |bytes: u64, next: &str| {
+        let mut group = Group::new(100_000, Retention { bytes, ..Retention::default() });
+        group.load("t");
+        let now = |group: &Group| group.cluster.node(group.leader).unwrap().gateway.now;
+        let start = now(&group);
+        group.write(next);
+        assert!(now(&group) < start + 20, "{next} has waited");
+        group.cluster.node_mut(group.leader).unwrap().renew_statistics(5);
+        (1..10).find(|_| rest(&mut group) > 0)
+    };
+    assert_eq!(rests_until_statistics(1 << 30, "SELECT 1"), Some(4));
+    assert_eq!(rests_until_statistics(1 << 30, "VACUUM"), Some(1));
+    assert_eq!(rests_until_statistics(1, "SELECT 1"), Some(1));
+}
