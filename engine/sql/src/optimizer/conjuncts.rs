@@ -96,8 +96,8 @@ pub(super) fn is_fixed(expr: &Expr) -> bool {
     !reads_row && !expr.has_effects()
 }
 
-/// The copies of subqueries within copies of subqueries multiply, so only those with so many levels are made.
-const MAX_COPIED_LEVELS: usize = 2;
+/// The copies of subqueries within copies of subqueries multiply, so only those with so many levels are made. A gate counts as a level.
+const MAX_COPIED_LEVELS: usize = 3;
 
 /// Whether a copy of an expression can be evaluated for further rows, without anybody noticing and at a small cost for the plan.
 pub(super) fn is_repeatable(expr: &Expr) -> bool {
@@ -106,9 +106,8 @@ pub(super) fn is_repeatable(expr: &Expr) -> bool {
 
 /// Like [`is_repeatable`], but the expression may lock rows of the table with this id.
 pub(super) fn is_repeatable_with_locks(expr: &Expr, table: Option<u32>) -> bool {
-    let (mut is_repeatable, mut levels, mut has_gate) = (!expr.has_effects(), 0, false);
+    let (mut is_repeatable, mut levels) = (!expr.has_effects(), 0);
     expr.walk(0, &mut |depth, part| {
-        has_gate |= depth > 0 && part.is_gate();
         let Expr::Subquery(subquery) = part else { return };
         levels = levels.max(depth + 1);
         if depth == 0 {
@@ -119,13 +118,19 @@ pub(super) fn is_repeatable_with_locks(expr: &Expr, table: Option<u32>) -> bool 
             });
         }
     });
-    // A gate has added a level to what the user has written.
-    is_repeatable && levels <= MAX_COPIED_LEVELS + usize::from(has_gate)
+    is_repeatable && levels <= MAX_COPIED_LEVELS
 }
 
 pub(super) fn has_query(expr: &Expr) -> bool {
     let mut found = false;
     expr.walk(0, &mut |_, part| found |= matches!(part, Expr::Subquery(_)));
+    found
+}
+
+/// Whether a subquery reads a column of the row for which the expression is evaluated.
+pub(super) fn has_query_of_row(expr: &Expr) -> bool {
+    let mut found = false;
+    expr.walk(0, &mut |depth, part| found |= matches!(part, Expr::Outer { level, .. } if *level == depth));
     found
 }
 

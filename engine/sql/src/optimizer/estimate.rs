@@ -471,7 +471,7 @@ impl Facts<'_> {
     }
 
     /// The cost of the subqueries in an expression that is evaluated for `rows` rows.
-    fn queries(&self, expr: &Expr, rows: f64) -> f64 {
+    pub(super) fn queries(&self, expr: &Expr, rows: f64) -> f64 {
         let mut cost = 0.0;
         expr.walk(0, &mut |depth, expr| {
             if let (0, Expr::Subquery(subquery)) = (depth, expr) {

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::conjuncts::{all, equal_columns, filtered, has_query, parts};
+use super::conjuncts::{all, equal_columns, filtered, has_query, has_query_of_row, is_repeatable, parts};
 use super::estimate::{
     CACHED_ROWS, ESTIMATE, Estimate, has_key, hashing, looping, merging, penalty, share_with_partner, weight,
 };
@@ -402,7 +402,9 @@ impl Facts<'_> {
             cost = hashing(right.rows, left.rows, false) + penalty(self.planner.hash_join);
         }
         if let Some(lookup) = raw.and_then(|raw| self.partners(&join, &raw, &on)) {
-            let each = weight::START + self.estimate(&lookup).cost;
+            // An uncorrelated subquery runs once by any method, and not in each lookup.
+            let once: f64 = on.iter().map(|condition| self.queries(condition, 0.0)).sum();
+            let each = weight::START + (self.estimate(&lookup).cost - once).max(0.0);
             if left.rows * each + penalty(self.planner.nested_loop) < right.cost + cost {
                 return Node::Join(Box::new(Join { right: lookup, method: JoinMethod::Lateral, ..join }));
             }
@@ -418,7 +420,7 @@ impl Facts<'_> {
             // These stop at the first partner, so in another order they would test other pairs.
             JoinKind::Semi | JoinKind::Anti => !on.iter().any(can_fail),
             JoinKind::Inner | JoinKind::Left => {
-                !on.iter().any(|condition| condition.has_effects() || has_query(condition))
+                on.iter().all(|condition| is_repeatable(condition) && !has_query_of_row(condition))
             }
         };
         if !is_possible {
@@ -486,7 +488,7 @@ fn of_all(mut condition: Expr, columns: &[usize]) -> Expr {
 }
 
 /// Turns left columns into outer references, for the right side of a lateral join. `side` maps a column to its position
-/// on the left (`Ok`) or on the right (`Err`). The expression must not have subqueries.
+/// on the left (`Ok`) or on the right (`Err`). No subquery of the expression may read these columns.
 fn outwards(expr: &mut Expr, side: &dyn Fn(usize) -> Result<usize, usize>) {
     if let Expr::Column(column) = expr {
         *expr = match side(*column) {

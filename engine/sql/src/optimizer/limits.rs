@@ -93,7 +93,7 @@ impl Facts<'_> {
 
     /// Turns the joins above the first table into lookups, and returns its scan. `None` if a join has no index.
     fn with_lookups<'n>(&self, node: &'n mut Node) -> Option<&'n mut Scan> {
-        // A lookup cannot evaluate a condition with a subquery. For an inner join, a filter above it does the same.
+        // A lookup cannot evaluate a subquery that reads the joined row. For an inner join, a filter above it does the same.
         if let Node::Join(join) = node
             && join.kind == JoinKind::Inner
             && let Some(on) = join.on.take_if(|on| has_query(on) && !on.has_effects())
