@@ -91,7 +91,7 @@ impl Kind {
     /// The rule for the settings of each plan, and how often the plan runs.
     fn plans(self) -> &'static [(&'static str, usize)] {
         match self {
-            Self::Join => &[("hash_joins", 3), ("merge_joins", 2), ("nested_loops", 1)],
+            Self::Join => &[("hash_joins", 3), ("merge_joins", 2), ("nested_loops", 1), ("all_joins", 1)],
             Self::Unordered | Self::Ordered => &[("planner", 3)],
             Self::Rescanned | Self::Calculation => &[("planner", 2)],
         }
