@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use bench::Numbers;
-use engine::disk::OsDisk;
-use engine::storage::{BTree, BTreeOptions, Batch, GROUP_END, Storage};
+use engine_base::disk::OsDisk;
+use engine_storage::{BTree, BTreeOptions, Batch, GROUP_END, Storage};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 /// Returns whether the store has a key with the prefix.

@@ -17,8 +17,10 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use bench::{Numbers, clock_seconds};
-use engine::disk::{EncryptedDisk, EncryptionKey, OsDisk};
-use engine::storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Lsm, LsmOptions, Storage};
+// Not through `engine`, which would link the SQL layer. In this program, the thin LTO of Rust 1.95 then grows
+// `optimizer::normal::sorted` to 770,000 basic blocks, and takes more than 27 CPU minutes.
+use engine_base::disk::{EncryptedDisk, EncryptionKey, OsDisk};
+use engine_storage::{BTree, BTreeOptions, Batch, BitCask, BitCaskOptions, Lsm, LsmOptions, Storage};
 use mimalloc::MiMalloc;
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use rustix::time::ClockId;
