@@ -31,8 +31,9 @@ impl Health {
         result.map_err(|error| if is_full(&error) { error } else { self.end(error) })
     }
 
-    /// Ends the use of the store, whatever the error is.
+    /// Ends the use of the store. If a lack of space is the cause, the error must come from [`fatal`].
     pub fn end(&self, error: Error) -> Error {
+        assert!(!is_full(&error), "the store has failed, but callers go on after this error: {error}");
         tracing::warn!(target: "engine::storage::health", path = self.path, %error, "the store failed");
         self.first.get_or_init(|| error.clone());
         error

@@ -25,6 +25,7 @@ use super::read_ahead::Streak;
 use super::shrink::{Shrink, Tail};
 use super::value::Placement;
 use crate::Error;
+use crate::health::fatal;
 use engine_base::check;
 use engine_base::disk::{self, Disk};
 
@@ -281,14 +282,15 @@ impl<D: Disk> Pages<D> {
         Ok(())
     }
 
-    /// Undoes the open transaction.
+    /// Undoes the open transaction. An error leaves it half undone until the store is opened again. So the error is never that of
+    /// a full disk, after which callers go on.
     pub fn abort(&mut self) -> Result<(), Error> {
         // They describe what the transaction has done.
         (self.shrink, self.tail) = (None, None);
         for (number, before) in std::mem::take(&mut self.before) {
             *self.pool.get(number).expect("a changed page is in the pool") = before;
         }
-        self.undo(self.open)
+        self.undo(self.open).map_err(|error| if let Error::Disk(error) = error { fatal(error) } else { error })
     }
 
     /// Undoes a record, and those before it of the same transaction.

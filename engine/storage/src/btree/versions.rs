@@ -17,7 +17,7 @@ use super::meta::META;
 use super::page::{FIELDS, Page, PageNo, put, u32_at};
 use super::pages::Pages;
 use crate::Error;
-use crate::health::{fatal, is_full};
+use crate::health::is_full;
 use engine_base::disk::Disk;
 
 /// The first page with versions. It also has those of the pages before it.
@@ -62,8 +62,7 @@ impl<D: Disk> Pages<D> {
         let result = self.set_versions(&written).and_then(|()| self.commit());
         if let Err(error) = result {
             if is_full(&error) {
-                // Half an undo must not pass for a full disk.
-                self.abort().map_err(|error| if let Error::Disk(error) = error { fatal(error) } else { error })?;
+                self.abort()?;
             }
             return Err(error);
         }

@@ -114,3 +114,24 @@ fn a_checkpoint_that_cannot_be_undone_does_not_pass_for_a_full_disk() {
     let error = pages.note_versions().unwrap_err();
     assert!(!is_full(&error) && error.to_string().contains(&ErrorKind::NoSpace.to_string()), "{error}");
 }
+
+/// The filling of a hash index takes a full disk for a delay, and a checkpoint would then meet the open transaction.
+#[test]
+fn a_transaction_that_cannot_be_undone_does_not_pass_for_a_full_disk() {
+    let disk = FaultyDisk::default();
+    let store = open(&disk, TINY).unwrap();
+    let result = store.commit(|pages| {
+        // These are more pages than fit into memory, so the undo has to write.
+        for number in 10..40 {
+            pages.create(number)?.bytes_mut()[TINY.page_size - 1] ^= 1;
+        }
+        disk.fail(Some(("write", ErrorKind::NoSpace)));
+        pages.commit()
+    });
+    let error = result.unwrap_err();
+    assert!(!is_full(&error) && error.to_string().contains(&ErrorKind::NoSpace.to_string()), "{error}");
+    disk.fail(None);
+    assert!(store.get(&[]).unwrap_err().to_string().contains("must be opened again"));
+    drop(store);
+    assert_eq!(contents(&open(&disk, TINY).unwrap()).unwrap(), Map::new());
+}
