@@ -31,12 +31,11 @@ impl Health {
         result.map_err(|error| if is_full(&error) { error } else { self.end(error) })
     }
 
-    /// Ends the use of the store. If a lack of space is the cause, the error must come from [`fatal`].
+    /// Ends the use of the store. Returns the error as a [`fatal`] one, because a batch may be durable by now.
     pub fn end(&self, error: Error) -> Error {
-        assert!(!is_full(&error), "the store has failed, but callers go on after this error: {error}");
         tracing::warn!(target: "engine::storage::health", path = self.path, %error, "the store failed");
         self.first.get_or_init(|| error.clone());
-        error
+        fatal(error)
     }
 }
 
@@ -47,9 +46,10 @@ pub(crate) fn is_full(error: &Error) -> bool {
 
 /// The same error, but one that does not pass for a full disk, which promises the caller that nothing has changed. For example,
 /// a sync of the log that finds no space drops its pages.
-pub(crate) fn fatal(mut error: disk::Error) -> Error {
-    if error.kind == ErrorKind::NoSpace {
-        error.kind = ErrorKind::Other(error.kind.to_string());
+pub(crate) fn fatal(error: impl Into<Error>) -> Error {
+    let mut error = error.into();
+    if let Error::Disk(disk::Error { kind: kind @ ErrorKind::NoSpace, .. }) = &mut error {
+        *kind = ErrorKind::Other(kind.to_string());
     }
-    error.into()
+    error
 }

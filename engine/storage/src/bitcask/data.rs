@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use super::keydir::Entry;
 use crate::Error;
 use crate::block::Values;
+use crate::health::fatal;
 use crate::syncs::Syncs;
 use engine_base::disk::{self, ErrorKind, File};
 
@@ -43,13 +44,13 @@ impl<F: File> Data<F> {
         Err(disk::Error::new("use", self.path.clone(), kind).into())
     }
 
-    /// Ends the use of this store if the result is an error.
+    /// Ends the use of this store if the result is an error, which then becomes a [`fatal`] one.
     pub fn or_fail<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         if let Err(error) = &result {
             tracing::warn!(target: "engine::storage::bitcask::data", path = self.path, %error, "the store failed");
             self.failure.get_or_init(|| error.clone());
         }
-        result
+        result.map_err(fatal)
     }
 
     pub fn synced(&self) -> u64 {

@@ -290,7 +290,7 @@ impl<D: Disk> Pages<D> {
         for (number, before) in std::mem::take(&mut self.before) {
             *self.pool.get(number).expect("a changed page is in the pool") = before;
         }
-        self.undo(self.open).map_err(|error| if let Error::Disk(error) = error { fatal(error) } else { error })
+        self.undo(self.open).map_err(fatal)
     }
 
     /// Undoes a record, and those before it of the same transaction.

@@ -185,7 +185,16 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
         }
         if let Some(store) = self.built_in() {
             self.run.machine.record(format!("the store refuses: {error}"));
-            self.run.causes.disk.unseen(|| store.get(&[]))?;
+            let read = self.run.causes.disk.unseen(|| store.get(&[]));
+            // A failed store quotes its first error. That may be another one, such as that of a flush beside this operation.
+            if read
+                .as_ref()
+                .is_err_and(|refusal| !refusal.is_full() && refusal.to_string().ends_with(&error.to_string()))
+            {
+                let what = format!("the store has failed, but its error promises that nothing has changed: {error}");
+                return Err(self.run.wrong("errors", "fatal-full-disk", what));
+            }
+            read?;
         }
         Ok(Ending::Failed)
     }

@@ -342,3 +342,12 @@ fn a_refused_record_that_cannot_be_cut_off_ends_the_store() {
     assert!(!store.apply(batch(0, &[(1, Some(200))])).unwrap_err().is_full());
     assert!(store.flush().is_err());
 }
+
+#[test]
+fn a_sync_that_finds_no_space_does_not_pass_for_a_full_disk() {
+    let disk = FaultyDisk::default();
+    let mut store = open(&disk, LAZY).unwrap();
+    store.apply(batch(0, &[(1, Some(200))])).unwrap();
+    disk.fail(Some(("sync", disk::ErrorKind::NoSpace)));
+    assert!(!store.flush().unwrap_err().is_full());
+}

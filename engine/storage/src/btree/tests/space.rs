@@ -135,3 +135,16 @@ fn a_transaction_that_cannot_be_undone_does_not_pass_for_a_full_disk() {
     drop(store);
     assert_eq!(contents(&open(&disk, TINY).unwrap()).unwrap(), Map::new());
 }
+
+/// A full disk would tell the caller that the batch has no effect, and a retry would apply it twice.
+#[test]
+fn a_sync_that_finds_no_space_does_not_pass_for_a_full_disk() {
+    let disk = FaultyDisk::default();
+    let mut store = open(&disk, BTreeOptions { log_bytes: 1, memory: 1 << 20, ..SMALL }).unwrap();
+    disk.fail(Some(("sync", ErrorKind::NoSpace)));
+    let error = store.apply(Batch { operations: vec![(vec![1], Some(vec![2]))] }).unwrap_err();
+    assert!(!error.is_full() && error.to_string().contains(&ErrorKind::NoSpace.to_string()), "{error}");
+    drop(store);
+    disk.fail(None);
+    assert_eq!(open(&disk, SMALL).unwrap().get(&[1]).unwrap(), Some(vec![2]));
+}
