@@ -141,8 +141,11 @@ fn a_transaction_that_cannot_be_undone_does_not_pass_for_a_full_disk() {
 fn a_sync_that_finds_no_space_does_not_pass_for_a_full_disk() {
     let disk = FaultyDisk::default();
     let mut store = open(&disk, BTreeOptions { log_bytes: 1, memory: 1 << 20, ..SMALL }).unwrap();
+    let mut set = |value| store.apply(Batch { operations: vec![(vec![1], Some(vec![value]))] });
+    // The first batch may raise the format, which syncs before the commit.
+    set(1).unwrap();
     disk.fail(Some(("sync", ErrorKind::NoSpace)));
-    let error = store.apply(Batch { operations: vec![(vec![1], Some(vec![2]))] }).unwrap_err();
+    let error = set(2).unwrap_err();
     assert!(!error.is_full() && error.to_string().contains(&ErrorKind::NoSpace.to_string()), "{error}");
     drop(store);
     disk.fail(None);
