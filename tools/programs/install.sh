@@ -27,6 +27,7 @@ install_release() {
   [[ ! -e $prefix/installed ]] || return 0
   echo "installing $1 $2" >&2
   rm -rf "$prefix"
+  mkdir -p "$store"
   fetch "$2" >&2
   touch "$prefix/installed"
 }
