@@ -1,7 +1,7 @@
 //! What a function knows of the session that calls it.
 
 use crate::catalog::Catalog;
-use crate::error::{Error, Failure, no_session};
+use crate::error::{Error, Failure, SqlState, no_session};
 use crate::settings::inputs::Inputs;
 use crate::settings::{Pending, Variables};
 use crate::syntax::ast::{Setting, UserSetting};
@@ -43,7 +43,11 @@ impl<'a> Caller<'a> {
 
     pub fn txn(self) -> Result<&'a dyn Transaction, Error> {
         self.note_asked();
-        self.txn.filter(|_| !self.is_worker).ok_or_else(no_session)
+        if self.is_worker {
+            // The leader then runs the part itself. An error of values would not reach it: an attempt turns that into TRUE.
+            return Err(Error::new(SqlState::INTERNAL_ERROR, "a worker cannot use the transaction of its statement"));
+        }
+        self.txn.ok_or_else(no_session)
     }
 
     pub fn catalog(self) -> Result<Catalog<'a>, Error> {

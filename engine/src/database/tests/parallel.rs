@@ -120,6 +120,21 @@ fn the_lookups_behind_a_small_table_are_divided() {
     }
 }
 
+/// The second scan of an OR skips the rows for which the attempt of the first operand is true, or fails for its values.
+#[test]
+fn an_or_loses_no_row_if_workers_cannot_evaluate_an_operand() {
+    let database = Database::in_memory();
+    database.allow_threads();
+    let mut session = filled(&database);
+    session.execute("CREATE INDEX ON sales (late); SET enable_seqscan = off").unwrap();
+    session.execute("SET app.first = 100").unwrap();
+    let sql = "SELECT count(*) FROM sales a JOIN sales b ON b.weight = a.weight
+        WHERE a.id < current_setting('app.first')::int OR a.late < 900";
+    let plan = format!("{:?}", session.execute(&format!("EXPLAIN {sql}")).unwrap());
+    assert!(plan.contains("attempt") && plan.contains("IS NOT TRUE"), "{plan}");
+    assert_eq!(ask(&mut session, sql).0, ask(&mut session, "SELECT count(*) FROM sales WHERE late < 900").0);
+}
+
 #[test]
 fn own_writes_and_validated_reads_stay_on_one_thread() {
     let database = Database::in_memory();
