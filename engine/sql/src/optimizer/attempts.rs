@@ -15,6 +15,18 @@ pub(super) fn attempt(condition: &Expr, budget: &PlanBudget<'_>) -> Option<Expr>
     (is_useful && is_repeatable(condition) && budget.reserve(condition.size())).then(|| condition.clone().attempted())
 }
 
+/// Gives each test below the ANDs and ORs its own attempt, so that the result is true only within the [ranges](super::ranges) of the
+/// condition. `attempt(a = 1 / 0 AND b = 5)` is true for all rows, but `attempt(a = 1 / 0) AND b = 5` only for those with `b = 5`.
+pub(super) fn attempt_each_test(condition: Expr) -> Expr {
+    match condition {
+        Expr::Binary(op @ (Binary::And | Binary::Or), a, b) => {
+            Expr::Binary(op, Box::new(attempt_each_test(*a)), Box::new(attempt_each_test(*b)))
+        }
+        test if can_fail(&test) => test.attempted(),
+        test => test,
+    }
+}
+
 fn fails_only_by_values(condition: &Expr) -> bool {
     let is_safe = |operand: &Expr| !can_fail(operand) || is_fixed(operand);
     match condition {

@@ -193,7 +193,7 @@ impl Facts<'_> {
         if !self.budget.allows(ESTIMATE) {
             return 1.0;
         }
-        let share = |condition: &Expr| self.share_of(condition, origins);
+        let share = |condition: &Expr| self.share_of(condition.without_attempt(), origins);
         let shared = match condition {
             Expr::Constant(Value::Boolean(true)) => 1.0,
             Expr::Constant(_) => 0.0,

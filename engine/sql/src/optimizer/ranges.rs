@@ -121,7 +121,7 @@ fn branches(condition: &Expr) -> Vec<Vec<&Expr>> {
                 .flat_map(|first| seconds.iter().map(move |second| [&first[..], second].concat()))
                 .collect(),
         },
-        other => vec![vec![other]],
+        other => vec![vec![other.without_attempt()]],
     }
 }
 

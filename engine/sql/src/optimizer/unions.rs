@@ -6,6 +6,7 @@
 //! A UNION ALL has no index either, but its branches may. So a join with one can become a join with each branch.
 
 use super::access::is_whole_key;
+use super::attempts::attempt_each_test;
 use super::conjuncts::{all, connected, is_repeatable, operands, parts};
 use super::estimate::way;
 use super::facts::Facts;
@@ -95,9 +96,9 @@ impl Facts<'_> {
         if list.len() > MAX_OPERANDS || !conditions.iter().all(is_repeatable) || !self.budget.reserve(size) {
             return None;
         }
-        // An OR fails at its first operand that fails, unless an earlier one is true. Either way, its attempt is true.
+        // Later parts skip each row for which an operand is true, so the part of that operand must read all such rows.
         if conditions[or].is_attempt() {
-            list = list.into_iter().map(Expr::attempted).collect();
+            list = list.into_iter().map(attempt_each_test).collect();
         }
         let part = |nth: usize| {
             let earlier = connected(Binary::Or, list[..nth].to_vec());
