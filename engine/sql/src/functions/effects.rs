@@ -26,6 +26,7 @@ pub(super) enum Totality {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
     ChangesSequence,
+    ChangesSetting,
     /// May wait for a reservation as `nextval` does, but is no write.
     TakesTransactionId,
     /// Adds a notification, for which the transaction must commit through the log.
@@ -52,6 +53,10 @@ impl Scalar {
 
     pub(crate) const fn changes_sequence(self) -> Self {
         Self { effect: Some(Effect::ChangesSequence), ..self }
+    }
+
+    pub(crate) const fn changes_setting(self) -> Self {
+        Self { effect: Some(Effect::ChangesSetting), ..self }
     }
 
     pub(crate) const fn takes_transaction_id(self) -> Self {

@@ -425,6 +425,13 @@ impl Function {
         self.volatility() == Volatility::Volatile
     }
 
+    pub(crate) fn may_change_settings(&self) -> bool {
+        match self {
+            Self::Routine(_) => self.has_effects(),
+            _ => matches!(self, Self::Scalar(Scalar { effect: Some(Effect::ChangesSetting), .. })),
+        }
+    }
+
     /// Whether a statement that calls the function may have to run again, for locks or for values of a sequence.
     pub(crate) fn may_wait(&self) -> bool {
         matches!(

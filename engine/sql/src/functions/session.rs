@@ -26,7 +26,7 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
     "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
     "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
-    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile =
+    "set_config"[caller](name: Text, value: Text, local: Boolean) -> Text, volatile, changes_setting =
         set(caller, name, value, local)?;
     "current_schema"[caller]() -> Text, total = caller.catalog()?.current_schemas(false)?.into_iter().next();
     "current_schemas"[caller](with_implicit: Boolean) -> Texts, total =

@@ -1,6 +1,6 @@
 //! Table statistics for the optimizer: the results of ANALYZE, and defaults where it has not run.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -34,6 +34,8 @@ pub(crate) struct Facts<'a> {
     pub(super) sampled: RefCell<BTreeMap<(u32, usize), Vec<Sampled>>>,
     /// The estimated rows of common table expressions, by id.
     pub(super) ctes: RefCell<BTreeMap<usize, f64>>,
+    /// Whether the statement may change a setting while it runs. A stable expression can then change its value.
+    pub(super) changes_settings: Cell<bool>,
 }
 
 /// A condition, and its selectivity in a [sample](super::sample).
@@ -53,6 +55,7 @@ impl<'a> Facts<'a> {
             learned: catalog.variables().and_then(Variables::learned),
             sampled: RefCell::default(),
             ctes: RefCell::default(),
+            changes_settings: Cell::new(false),
         }
     }
 

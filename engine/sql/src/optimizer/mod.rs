@@ -68,6 +68,11 @@ pub(crate) fn optimize(mut node: Node, facts: &Facts<'_>) -> Node {
     if depth(&node) > MAX_DEPTH {
         return node;
     }
+    node.walk(0, &mut |_, expr| {
+        if matches!(expr, Expr::Call(function, _) if function.may_change_settings()) {
+            facts.changes_settings.set(true);
+        }
+    });
     fold::fold(&mut node, &facts.budget);
     normal::normalize(&mut node, &facts.budget);
     factor::factor(&mut node, &facts.budget);

@@ -14,6 +14,7 @@ use super::fallible::{can_fail, plan_can_fail};
 use crate::algebra::{
     Access, Binary, Expr, Is, Join, JoinKind, JoinMethod, Node, PARTS_OF_OPERATOR, Scan, SetOperator,
 };
+use crate::types::Volatility;
 
 /// Each part repeats the operands before it, so a plan grows with the square of this number.
 const MAX_OPERANDS: usize = 8;
@@ -92,6 +93,10 @@ impl Facts<'_> {
         let Expr::Binary(Binary::Or, ..) = conditions[or].without_attempt() else { return None };
         let mut list = Vec::new();
         operands(Binary::Or, conditions[or].without_attempt().clone(), &mut list);
+        // Several scans evaluate an operand for the same row. If they disagreed, the row would come twice or never.
+        if self.changes_settings.get() && list.iter().any(may_read_settings) {
+            return None;
+        }
         let size = list.len() * conditions.iter().map(Expr::size).sum::<usize>();
         if list.len() > MAX_OPERANDS || !conditions.iter().all(is_repeatable) || !self.budget.reserve(size) {
             return None;
@@ -111,6 +116,19 @@ impl Facts<'_> {
         };
         (0..list.len()).map(part).collect::<Option<Vec<_>>>()?.into_iter().reduce(concatenated)
     }
+}
+
+fn may_read_settings(expr: &Expr) -> bool {
+    let mut found = false;
+    expr.walk(0, &mut |_, part| {
+        found |= match part {
+            Expr::Call(function, _) => function.volatility() != Volatility::Immutable,
+            // The plan does not tell the type of the operand, which may be a time with a zone.
+            Expr::Cast(..) => true,
+            _ => false,
+        };
+    });
+    found
 }
 
 fn has_one_row(scan: &Scan) -> bool {

@@ -168,3 +168,13 @@ fn a_filter_sees_its_own_effects_on_earlier_rows() {
         WHERE current_setting('x.y')::int = id - 1 AND set_config('x.y', id::text, false) <> ''";
     assert_eq!(ask(&mut session, chain).0, ask(&mut session, "SELECT count(*) FROM sales WHERE id < 300").0);
 }
+
+/// Row 11 passes both operands, until the query changes the setting.
+#[test]
+fn an_or_returns_a_row_once_if_the_query_changes_a_setting() {
+    let mut session = filled(&Database::in_memory());
+    session.execute("CREATE INDEX ON sales (late); SET x.y = 11").unwrap();
+    let sql = "SELECT id, set_config('x.y', '0', false) FROM sales WHERE";
+    let found = ask(&mut session, &format!("{sql} id = current_setting('x.y')::int OR late = 11")).0.unwrap();
+    assert_eq!(found, ask(&mut session, &format!("{sql} id = 11")).0.unwrap());
+}
