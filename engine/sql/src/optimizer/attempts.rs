@@ -22,6 +22,11 @@ pub(super) fn attempt_each_test(condition: Expr) -> Expr {
         Expr::Binary(op @ (Binary::And | Binary::Or), a, b) => {
             Expr::Binary(op, Box::new(attempt_each_test(*a)), Box::new(attempt_each_test(*b)))
         }
+        // A range may take one of these bounds alone, and is then not widened if the other one fails.
+        Expr::Between { expr, low, high, negated: false } => {
+            let test = |op, bound| Box::new(attempt_each_test(Expr::Binary(op, expr.clone(), bound)));
+            Expr::Binary(Binary::And, test(Binary::GreaterOrEqual, low), test(Binary::LessOrEqual, high))
+        }
         test if can_fail(&test) => test.attempted(),
         test => test,
     }
