@@ -7,7 +7,7 @@ use super::tree::{Alias, Expression, Generator};
 use crate::systems::sessions::dialogues::rows::Value;
 
 pub const AND: Operator = ("(@ AND #)", and);
-const OR: Operator = ("(@ OR #)", or);
+pub const OR: Operator = ("(@ OR #)", or);
 pub const EQUAL: Operator = ("@ = #", equal);
 pub const UNEQUAL: Operator = ("@ <> #", |a, b| not(equal(a, b)));
 pub const LESS: Operator = ("@ < #", |a, b| compare(a, b, Ordering::is_lt));

@@ -56,12 +56,14 @@ impl Generator<'_> {
         Expression::new(self.domain.literal(self.scene, value), move |_| value)
     }
 
+    pub fn session_value(&self) -> Expression {
+        self.domain.encoded(&Expression::new(self.session_number.into(), |bindings| Some(bindings.session)))
+    }
+
     /// A constant, a value of the session, or a column of any alias.
     pub fn operand(&mut self, scope: &[Alias]) -> Expression {
         if self.scene.one_in(40) {
-            return self
-                .domain
-                .encoded(&Expression::new(self.session_number.into(), |bindings| Some(bindings.session)));
+            return self.session_value();
         }
         if scope.is_empty() || self.scene.one_in(scope.len() + 1) {
             let value = if self.scene.one_in(3) {

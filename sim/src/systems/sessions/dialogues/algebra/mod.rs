@@ -188,7 +188,9 @@ impl Dialogue<'_> {
         for session in &mut self.sessions {
             session.has_prepared = false;
         }
-        self.runs_once = expected.is_dull || self.focus == Focus::Rewrites && !self.scene.one_in(12);
+        // Only repeated runs have workers and a second session, which matter most for a value of the session.
+        let odds = if statement.tree.sql.contains(self.session_number) { 3 } else { 12 };
+        self.runs_once = expected.is_dull || self.focus == Focus::Rewrites && !self.scene.one_in(odds);
         self.run(WRITER, statement, &expected)?;
         if self.runs_once {
             return Ok(());

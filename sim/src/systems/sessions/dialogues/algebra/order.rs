@@ -8,7 +8,7 @@ use crate::systems::sessions::scene::Scene;
 
 #[derive(Clone, Copy)]
 pub struct Key {
-    place: usize,
+    pub place: usize,
     descends: bool,
     nulls_first: bool,
     /// An expression of the column `@` that has the same order.

@@ -4,17 +4,17 @@
 //! may be sorted, unique, free of NULLs, or known to be none. So each consumer here gets any operator as its producer. Some
 //! of these pairs allow the rule, and the others just miss one of its conditions.
 
-use super::conditions::{EQUAL, UNEQUAL, and, or};
+use super::conditions::{AND, COMPARISONS, EQUAL, OR, UNEQUAL, and, or};
 use super::expressions::{binary, list};
 use super::relations::{Operator, projected};
 use super::subqueries::exists;
-use super::tables::DOCUMENTS;
+use super::tables::{DOCUMENTS, SMALLEST};
 use super::tree::{Alias, Expression, Generator, Relation, column, within};
 use crate::systems::sessions::scene::Scene;
 
 /// The root of a statement.
 pub fn draw_consumer(scene: &mut Scene) -> Operator {
-    match scene.below(34) {
+    match scene.below(36) {
         0..5 => |generator, scope| generator.pushdown(scope),
         5..8 => |generator, scope| generator.restriction(scope),
         8 => |generator, scope| generator.truth_values(scope),
@@ -25,6 +25,7 @@ pub fn draw_consumer(scene: &mut Scene) -> Operator {
         17..19 => |generator, scope| generator.joins(scope),
         19 => |generator, scope| generator.extremes(scope),
         20 | 21 => |generator, scope| generator.decorrelation(scope),
+        22 | 23 => |generator, scope| generator.key_union(scope),
         _ => draw_producer(scene),
     }
 }
@@ -52,6 +53,14 @@ pub fn draw_producer(scene: &mut Scene) -> Operator {
 
 /// Clauses that leave no row. The optimizer can tell that of most.
 const NO_ROWS: [&str; 5] = ["WHERE false", "WHERE 1 = 0", "WHERE b = NULL", "WHERE c IS NULL AND c > #", "LIMIT 0"];
+
+/// A scalar subquery that fails whenever it runs, because it returns the value twice.
+fn with_surplus_row(value: Expression) -> Expression {
+    Expression::new(value.within("(SELECT @ FROM generate_series(1, 2))").sql, move |bindings| {
+        bindings.has_surplus_row = true;
+        value.value(bindings)
+    })
+}
 
 impl Generator<'_> {
     fn producer(&mut self, scope: &[Alias]) -> (Alias, Relation) {
@@ -95,6 +104,39 @@ impl Generator<'_> {
             self.latest_order.0.rotate_left(fixed);
         }
         (alias, table.filtered(alias, conjuncts))
+    }
+
+    /// An OR above a join, whose operands fit different keys of one table. Each row must come from exactly one scan, also if a value
+    /// fails, or needs the session, which the workers of a parallel query lack.
+    fn key_union(&mut self, scope: &[Alias]) -> Relation {
+        let candidates = [(); 8].map(|()| {
+            let number = self.scene.below(SMALLEST);
+            (number, [(); 2].map(|()| self.tables[number].draw_key_column(self.scene)))
+        });
+        let (number, keys) = candidates.into_iter().find(|(_, [a, b])| a != b).unwrap_or(candidates[0]);
+        let ((_, other), (alias, table)) = (self.table(SMALLEST), self.table(number));
+        let [first, second] = keys.map(|key| {
+            let value = self.fixed_value(scope);
+            let operator = if self.scene.one_in(2) { EQUAL } else { self.scene.choose(&COMPARISONS) };
+            let on_key = binary(operator, column(alias, key), value);
+            let value = self.fixed_value(scope);
+            let value = if self.scene.one_in(2) { with_surplus_row(value) } else { value };
+            let further = binary(self.scene.choose(&COMPARISONS), self.column_of(alias), value);
+            match self.scene.below(4) {
+                0 => on_key,
+                1 => binary(AND, on_key, further),
+                _ => binary(AND, further, on_key),
+            }
+        });
+        let joined = Relation::new(format!("{}, {}", table.sql, other.sql), move |bindings| {
+            table.rows(bindings).repeat(other.rows(bindings).len())
+        });
+        joined.filtered(alias, vec![binary(OR, first, second)]).within(&format!("SELECT s{alias}.* FROM @"))
+    }
+
+    fn fixed_value(&mut self, scope: &[Alias]) -> Expression {
+        let value = if self.scene.one_in(3) { self.session_value() } else { self.operand(scope) };
+        self.maybe_trapped(value)
     }
 
     /// A filter that may or may not move into its producer.

@@ -138,6 +138,13 @@ impl Table {
         self.indexes.iter().flatten().any(|(kind, _)| *kind == EXPRESSION_INDEX)
     }
 
+    /// The first column of the key or of an index, or `a` if the table has neither.
+    pub fn draw_key_column(&self, scene: &mut Scene) -> usize {
+        let of_indexes = self.indexes.iter().flatten().map(|(_, order)| order.0[0].place);
+        let columns: Vec<usize> = of_indexes.chain(self.key.first().copied()).collect();
+        if columns.is_empty() { 0 } else { scene.choose(&columns) }
+    }
+
     /// A total order that begins like the key or an index.
     pub fn draw_order(&self, scene: &mut Scene) -> Order {
         let key = Order::ascending(self.key);
