@@ -99,6 +99,16 @@ impl Garbage {
     }
 }
 
+/// Cuts ascending keys to those that the disk has space to remove in one batch. Returns the first key that has to wait.
+pub(super) fn keep_removable(keys: &mut Vec<Vec<u8>>, storage: &impl Storage) -> Result<Option<Vec<u8>>, Error> {
+    // The estimate is cautious, and only a removal can make room. So one key is tried in any case.
+    if keys.len() <= 1 {
+        return Ok(None);
+    }
+    let count = storage.removable(keys)?.max(1);
+    Ok(keys.drain(count..).next())
+}
+
 /// A garbage collection that is under way.
 pub(super) struct Sweep {
     /// The watermark when the sweep began, which judges all versions alike. If a later one came into effect between two
@@ -145,7 +155,7 @@ impl Sweep {
             none => none.insert(Garbage::below(self.watermark, storage, stages)?),
         };
         let mut garbage = Vec::new();
-        let rest = {
+        let mut rest = {
             let mut entries = storage.entries((from, layout::collected().1)).peekable();
             for _ in 0..SWEEP_STEP.get() {
                 let Some(entry) = entries.next() else { break };
@@ -163,6 +173,11 @@ impl Sweep {
             }
             entries.next().transpose()?.map(|entry| Bound::Included(entry.key.into_owned()))
         };
+        let mut seen = SWEEP_STEP.get();
+        if let Some(postponed) = keep_removable(&mut garbage, storage)? {
+            // If a short step counted as a whole one, commits could make garbage faster than they remove it.
+            (rest, seen) = (Some(Bound::Included(postponed)), garbage.len());
+        }
         if !garbage.is_empty()
             && should_check!("garbage collection keeps what the watermark sees", 4 * garbage.len().min(WINDOW))
         {
@@ -186,7 +201,7 @@ impl Sweep {
         }
         // Only now: if the disk is full, the step is done again.
         self.from = rest;
-        self.seen += SWEEP_STEP.get();
+        self.seen += seen;
         Ok(removed)
     }
 }

@@ -270,6 +270,12 @@ macro_rules! any_storage {
                 }
             }
 
+            fn removable(&self, keys: &[Vec<u8>]) -> Result<usize, Error> {
+                match self {
+                    $(Self::$Engine(store) => store.removable(keys),)*
+                }
+            }
+
             fn cost(&self) -> Cost {
                 match self {
                     $(Self::$Engine(store) => store.cost(),)*

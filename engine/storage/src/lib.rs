@@ -204,6 +204,12 @@ pub trait Storage {
     fn cost(&self) -> Cost {
         Cost::default()
     }
+    /// How many of these ascending keys, from the first one on, the next batch has the disk space to remove. [`Storage::cost`]
+    /// does not tell that for a store which logs the values that it removes.
+    #[doc(hidden)]
+    fn removable(&self, keys: &[Vec<u8>]) -> Result<usize, Error> {
+        Ok(keys.len())
+    }
     /// What the pages are used for, from a sample of bounded size. `None` if the store has no pages.
     fn sample(&self) -> Result<Option<Survey>, Error> {
         Ok(None)

@@ -10,6 +10,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::Store;
+use crate::garbage::keep_removable;
 use crate::layout::{self, APPLIED, SWEPT, VersionRef, WATERMARK};
 use crate::{Error, Version};
 use engine_storage::encoding::keycode::prefix_range;
@@ -68,9 +69,10 @@ impl<S: Storage> Store<S> {
     /// Removes up to this many keys. Returns whether the store is empty now. Readers that are left get errors.
     #[doc(hidden)]
     pub fn clear_part(&mut self, keys: usize) -> Result<bool, Error> {
-        let found: Vec<_> =
+        let mut found: Vec<_> =
             self.storage.scan_keys((Bound::Unbounded, Bound::Unbounded)).take(keys).collect::<Result<_, _>>()?;
-        let is_all = found.len() < keys;
+        let postponed = keep_removable(&mut found, &self.storage)?;
+        let is_all = postponed.is_none() && found.len() < keys;
         let removed = [APPLIED, WATERMARK, SWEPT].map(<[u8]>::to_vec).into_iter().chain(found);
         self.storage.apply(Batch { operations: removed.map(|key| (key, None)).collect() })?;
         self.load()?;

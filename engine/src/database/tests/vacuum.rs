@@ -72,6 +72,54 @@ fn on_a_nearly_full_disk_vacuum_works_or_says_why_not() {
     assert_eq!([0, 20_000, 2 << 20].map(works_with), [false, false, true]);
 }
 
+/// Other tests collect only a few versions in a step.
+fn collect_in_default_steps() {
+    for name in ["mvcc.sweep_step", "mvcc.sweep_batch"] {
+        let knob = engine_base::knob::all().into_iter().find(|knob| knob.name == name).unwrap();
+        knob.set(knob.default);
+    }
+}
+
+/// A B+ tree with 6 MB of wide rows. To remove them in one batch takes 18 MB of log.
+fn disk_with_wide_rows() -> FaultyDisk {
+    let disk = FaultyDisk::default();
+    let load = "CREATE TABLE t AS SELECT k, repeat('x', 100000) AS v FROM generate_series(1, 60) AS k";
+    open(&disk, Engine::BTree, 100).session().execute(load).unwrap();
+    disk
+}
+
+#[test]
+fn vacuum_frees_wide_rows_that_the_log_has_no_space_for_at_once() {
+    collect_in_default_steps();
+    let disk = disk_with_wide_rows();
+    let mut session = open(&disk, Engine::BTree, 100).session();
+    disk.limit_space(8 << 20);
+    session.execute("TRUNCATE t; VACUUM FULL").unwrap();
+    assert!(size_of_files(&disk) < 60_000, "{} bytes", size_of_files(&disk));
+}
+
+#[test]
+fn commits_collect_wide_rows_faster_than_they_write() {
+    collect_in_default_steps();
+    let disk = FaultyDisk::default();
+    let mut store = Store::new(AnyStorage::open(disk.clone(), DATA, Engine::BTree).unwrap()).unwrap();
+    let update = |store: &mut Store<_>| store.commit(store.applied() + 1, [(vec![1], Some(vec![7; 100_000]))], []);
+    (0..60).try_for_each(|_| update(&mut store)).unwrap();
+    store.move_watermark(61, 60).unwrap();
+    disk.limit_space(8 << 20);
+    (0..20).try_for_each(|_| update(&mut store)).unwrap();
+    assert_eq!(store.swept(), 60);
+}
+
+#[test]
+fn a_store_of_wide_rows_is_cleared_in_parts_that_the_log_has_space_for() {
+    let disk = disk_with_wide_rows();
+    let mut store = Store::new(AnyStorage::open(disk.clone(), DATA, Engine::BTree).unwrap()).unwrap();
+    disk.limit_space(8 << 20);
+    while !store.clear_part(4096).unwrap() {}
+    assert_eq!(store.storage().status().keys, 0);
+}
+
 #[test]
 fn checkpoint_cuts_the_log() {
     for (engine, log) in [(Engine::BTree, "log"), (Engine::Lsm, "wal")] {

@@ -8,6 +8,7 @@
 //!     bulk                          how large batches load and free whole leaves
 //!     hash                          how equal values are found without the tree
 //!     shrink                        how free pages go back to the disk
+//!     removal                       how many keys a batch has the space to remove
 //!     versions                      which version of each page the data file must have
 //!     pages                         transactions: commit, undo, redo
 //!       pool, replacement           the pages in memory
@@ -52,6 +53,7 @@ mod probation;
 mod ranges;
 mod read_ahead;
 mod reader;
+mod removal;
 mod replacement;
 mod resident;
 mod sample;
@@ -666,6 +668,11 @@ impl<D: Disk> Storage for BTree<D> {
         // A record changes a page of the heap, and one of its map.
         let pages = copies + 2 * u64::from(self.has_heap);
         Cost { per_byte: 8 * copies, per_key: 6 * pages * self.page_size, for_all_keys }
+    }
+
+    /// Leaves half of the free space to commits and checkpoints.
+    fn removable(&self, keys: &[Vec<u8>]) -> Result<usize, Error> {
+        self.disk().free_space()?.map_or(Ok(keys.len()), |free| self.count_removable(keys, free / 2))
     }
 
     fn status(&self) -> Status {

@@ -1,0 +1,34 @@
+//! How many keys one batch can remove without filling the disk.
+//!
+//! A batch that changes many pages logs how to undo that, so the log gets each value that the batch removes. A checkpoint can
+//! free that log only after the batch. To remove 4,000 values of 100 kB at once would thus take over 1 GB, although the batch
+//! names only short keys. The leaves know the lengths of the values, so no value has to be read to foresee this.
+
+use std::ops::Bound::Included;
+
+use super::BTree;
+use super::scan::Scan;
+use crate::{Error, Storage as _};
+use engine_base::disk::Disk;
+
+impl<D: Disk> BTree<D> {
+    /// How many of these ascending keys have pairs whose removal takes at most `space` bytes, from the first key on.
+    pub(super) fn count_removable(&self, keys: &[Vec<u8>], space: u64) -> Result<usize, Error> {
+        let most_bytes = space / self.cost().per_byte;
+        let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(0) };
+        if self.status.size <= most_bytes {
+            return Ok(keys.len());
+        }
+        let range = (Included(first.clone()), Included(last.clone()));
+        let mut bytes = 0;
+        for pair in Scan::new(self, range, |store, cell, access| Ok((store.key(cell, access)?, cell.value_len()))) {
+            let (key, value_len) = pair?;
+            let Ok(position) = keys.binary_search(&key) else { continue };
+            bytes += (key.len() + value_len) as u64;
+            if bytes > most_bytes {
+                return Ok(position);
+            }
+        }
+        Ok(keys.len())
+    }
+}
