@@ -1,8 +1,8 @@
 //! How many keys one batch can remove without filling the disk.
 //!
-//! A batch that changes many pages logs how to undo that, so the log gets each value that the batch removes. A checkpoint can
-//! free that log only after the batch. To remove 4,000 values of 100 kB at once would thus take over 1 GB, although the batch
-//! names only short keys. The leaves know the lengths of the values, so no value has to be read to foresee this.
+//! A batch that changes many pages logs how to undo that, so the log gets each value that the batch removes. On a nearly full
+//! disk, it reserves twice as much again for the undo. To remove 200 values of 100 kB at once thus takes 60 MB, which a checkpoint
+//! can free only after the batch. The leaves have the lengths of the values, so this estimate reads no value.
 
 use std::ops::Bound::Included;
 
