@@ -79,7 +79,7 @@ async fn drive(world: Rc<World>, machine: Rc<Machine>, job: Rc<RefCell<Running>>
         machine.jobs_held.wait().await;
         let stop = job.borrow_mut().resume();
         // The job has a thread of its own, so the node does not wait for its use of the disk.
-        machine.disk.take_busy_us();
+        machine.disk_clock.skip(machine.disk.take_busy_us());
         world.halt_without_power(&machine).await;
         let has_triggered = world.check_probes(&machine);
         match stop {

@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 use super::Scenario;
 use super::branch::BranchState;
 use super::damage::Health;
+use super::disk_clock::DiskClock;
 use super::hold::Hold;
 use super::jobs::Jobs;
 use super::life_cycle::Join;
@@ -70,6 +71,7 @@ pub struct Machine {
     /// From 1. It is not the id of its node.
     pub number: u8,
     pub disk: SimDisk,
+    pub(super) disk_clock: DiskClock,
     node: NodeHandle,
     /// The peer port. The next port is that for clients.
     port: Cell<u16>,
@@ -299,6 +301,7 @@ impl World {
             is_odd: Cell::new(false),
             join: Join::default(),
             health: Health::default(),
+            disk_clock: DiskClock::default(),
             disk_stalled: Hold::default(),
             jobs_held: Hold::default(),
             resources: Resources::default(),

@@ -14,6 +14,7 @@ mod cancel;
 mod checkpoints;
 mod clients;
 mod damage;
+mod disk_clock;
 mod environment;
 mod faults;
 mod hold;

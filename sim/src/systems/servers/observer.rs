@@ -112,7 +112,7 @@ impl Observer<Files> for ProcessObserver {
 
     fn before_sync(&mut self, node: &Node) {
         if self.world.scenario.environment.disks.is_some() {
-            self.machine.disk.tell_time_us(elapsed().as_micros() as u64);
+            self.machine.disk_clock.advance(&self.machine.disk, elapsed());
         }
         self.check_readiness(node);
         self.report(|monitor| monitor::before_sync(monitor, node.raft()));
@@ -144,8 +144,10 @@ impl Observer<Files> for ProcessObserver {
         let has_triggered = world.check_probes(machine);
         // The timers of madsim take a millisecond at least, which would be too much for a few reads.
         let takes_time = world.scenario.environment.disks.is_some_and(|disks| busy_us >= disks.sync_us.into());
-        if has_triggered || takes_time && !machine.is_guest {
-            sleep(Duration::from_micros(busy_us.min(LONGEST_TURN_US))).await;
+        let wait_us = (has_triggered || takes_time && !machine.is_guest).then_some(busy_us.min(LONGEST_TURN_US));
+        machine.disk_clock.skip(busy_us - wait_us.unwrap_or(0));
+        if let Some(wait_us) = wait_us {
+            sleep(Duration::from_micros(wait_us)).await;
         }
         if busy_us > 0 {
             machine.disk_stalled.wait().await;
