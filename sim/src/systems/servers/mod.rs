@@ -102,6 +102,7 @@ impl System for Servers {
     fn size(scenario: &Scenario, _: &Report) -> Size {
         let Scenario { nodes, clients, operations, steps, trials, .. } = scenario;
         let work = scenario.work();
+        let options = work.options() + scenario.environment.size() + scenario.stores.len() as u64;
         let counts = [
             ("nodes", u64::from(*nodes)),
             ("clients", u64::from(*clients)),
@@ -109,7 +110,7 @@ impl System for Servers {
             ("faults", steps.len() as u64 + u64::from(scenario.branch.is_some())),
             ("trials", trials.len() as u64),
             ("steps", work.steps().len() as u64),
-            ("options", work.options() + scenario.environment.size() + scenario.stores.len() as u64),
+            ("options", options + u64::from(scenario.filler_rows.is_some())),
         ];
         Size(counts.map(|(key, count)| Dimension::new(key, count)).to_vec())
     }
@@ -201,5 +202,6 @@ fn simplify_options(shrinker: &mut Shrinker<'_, Servers>) {
     let environments =
         best.environment.simpler().into_iter().map(|environment| Scenario { environment, ..best.clone() });
     let works = best.work().simpler().into_iter().map(|work| best.with_work(work));
-    shrinker.adopt(environments.chain(works).collect());
+    let few_rows = best.filler_rows.map(|_| Scenario { filler_rows: None, ..best.clone() });
+    shrinker.adopt(few_rows.into_iter().chain(environments).chain(works).collect());
 }

@@ -8,6 +8,7 @@ use sim_core::odds::Fork;
 use super::super::alone::Overrides;
 use super::environment::Environment;
 use super::faults::{self, Fault, Step};
+use super::space::{self, FEWEST_ROWS, MOST_ROWS};
 use super::stores::Store;
 use super::trials::Trial;
 use crate::hardware::draw::{MILLION, below, chance};
@@ -47,6 +48,9 @@ pub struct Scenario {
     pub(super) open_files: Option<u32>,
     pub steps: Vec<Step>,
     pub trials: Vec<Trial>,
+    /// How many rows the trial `small-disks` loads before the disks get small. Without it, the trial loads only a few.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) filler_rows: Option<u32>,
     /// The machines get these stores in turn. Without any, each has a plain B+ tree.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) stores: Vec<Store>,
@@ -80,6 +84,7 @@ impl Scenario {
             open_files: Some(OPEN_FILES),
             steps: faults::draw(source, overrides),
             trials: Trial::draw(random),
+            filler_rows: space::draw_filler_rows(random),
             stores: Store::draw(source),
             environment: Environment::draw(source),
             work: Some(Work::draw(source, operations)),
@@ -131,6 +136,7 @@ impl Scenario {
             ("raft_log_size", self.raft_log_size, 1_024, u32::MAX),
             ("peer_queue_size", self.peer_queue_size, 1_024, u32::MAX),
             ("open_files", self.open_files.unwrap_or(OPEN_FILES), OPEN_FILES, 512),
+            ("filler_rows", self.filler_rows.unwrap_or(FEWEST_ROWS), FEWEST_ROWS, MOST_ROWS),
             ("retention", self.retention, 10, u32::MAX),
         ];
         ranges.into_iter().try_for_each(|(field, value, least, most): (_, u32, u32, u32)| {
@@ -155,7 +161,9 @@ impl Scenario {
         ];
         let steps = self.steps.iter().map(|step| ("fault", step.to_string()));
         let stores = self.stores.iter().map(|store| ("store", store.to_string()));
+        let filler_rows = self.filler_rows.filter(|_| self.trials.contains(&Trial::SmallDisks));
         rows.into_iter()
+            .chain(filler_rows.map(|rows| ("filler rows", rows.to_string())))
             .chain(self.open_files.map(|limit| ("open files", limit.to_string())))
             .chain(stores)
             .chain(steps)

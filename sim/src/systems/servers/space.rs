@@ -19,6 +19,7 @@ use super::machines::{Machine, World};
 use super::run::settle;
 use super::sql::Connection;
 use super::trials::{Broken, require};
+use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::mixed::Failure;
 
 /// More than any reserve of a run.
@@ -26,7 +27,9 @@ const AMPLE: u64 = 64 << 20;
 /// The bytes of a row, which compression does not shorten.
 const ROW: u64 = 8_000;
 /// The rows from before the disks are small. Without them, the refusal could come before there is anything to free.
-const FIRST_ROWS: u64 = 12;
+pub(super) const FEWEST_ROWS: u32 = 12;
+/// About the size of the least reserve. A node cannot remove so many rows in one batch, if it logs how to undo that.
+pub(super) const MOST_ROWS: u32 = 256;
 /// A client inserts so many rounds of as many rows, which is far more than a small disk can take.
 const ROUNDS: u64 = 16;
 /// For reserves to grow, for signals to arrive, and for a full leader to hand over.
@@ -35,6 +38,12 @@ const MOMENT: Duration = Duration::from_millis(700);
 const CERTAIN_DELETION: u64 = 1 << 20;
 const DELETE_ALL: &str = "DELETE FROM filler";
 const VACUUM_FULL: &str = "VACUUM FULL";
+
+/// Only one run in four gets a large table, because it takes long to load.
+pub(super) fn draw_filler_rows(random: &mut impl Draw) -> Option<u32> {
+    let rows = MOST_ROWS - below(random, (MOST_ROWS / 2).into()) as u32;
+    chance(random, 250_000).then_some(rows)
+}
 
 pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
     // The stage of a gateway that has crashed holds the watermark until the leader abandons it.
@@ -84,7 +93,8 @@ async fn full_minority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
 
 async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(), Broken> {
     let world = table.world;
-    table.insert(FIRST_ROWS).await?;
+    let first_rows = u64::from(world.scenario.filler_rows.unwrap_or(FEWEST_ROWS));
+    table.insert(first_rows).await?;
     for machine in small {
         // Until a checkpoint, the rows may be only in the Raft log, and their removal would free nothing in the store.
         table.count_on(machine).await?;
@@ -115,7 +125,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
     table.empty(removal, may_need_steps).await?;
     for (machine, before) in small.iter().zip(before) {
         let seconds = 10 + time_of_small_steps(world, machine).as_secs();
-        let has_shrunk = world.within(seconds, async || store_size(machine) + FIRST_ROWS * ROW / 4 < before).await;
+        let has_shrunk = world.within(seconds, async || store_size(machine) + first_rows * ROW / 4 < before).await;
         require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
             format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
         })?;
