@@ -35,13 +35,17 @@ impl<'a> Causes<'a> {
             // The key has two copies, which only the loss of their common write takes at once.
             return self.machine.damage() == Some(Damage::LostWrite);
         }
-        let is_misled = now.evicted_pages > self.at_start.evicted_pages
-            || in_operation(|disk| disk.rotten_reads + disk.misdirected_reads) > 1;
+        let wrong_reads = in_operation(|disk| disk.rotten_reads + disk.misdirected_reads);
+        let is_misled = now.evicted_pages > self.at_start.evicted_pages || wrong_reads > 1;
         let failed_reads = in_operation(|disk| disk.eio_reads);
         if error.is_loss() {
             return is_misled || self.machine.damage().is_some() || failed_reads >= READ_TRIES.into();
         }
-        is_misled || failed_reads > 0 || self.has_failed_change()
+        // One wrong read can hide damage, for example by flipping the damaged bit back. Recovery then finds a valid record
+        // that is invalid when it is read again. That looks like an eviction, so only the next start can report the loss.
+        let may_have_hidden_damage = wrong_reads > 0 && self.machine.damage().is_some();
+        let has_tail_changed = matches!(error, Error::Disk(disk::Error { operation: "recover", .. }));
+        is_misled || failed_reads > 0 || self.has_failed_change() || (may_have_hidden_damage && has_tail_changed)
     }
 
     /// Work in the background reports its error later, so the whole life counts.
