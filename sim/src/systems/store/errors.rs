@@ -35,17 +35,19 @@ impl<'a> Causes<'a> {
             // The key has two copies, which only the loss of their common write takes at once.
             return self.machine.damage() == Some(Damage::LostWrite);
         }
-        let wrong_reads = in_operation(|disk| disk.rotten_reads + disk.misdirected_reads);
-        let is_misled = now.evicted_pages > self.at_start.evicted_pages || wrong_reads > 1;
+        let is_misled = now.evicted_pages > self.at_start.evicted_pages || in_operation(wrong_reads) > 1;
         let failed_reads = in_operation(|disk| disk.eio_reads);
         if error.is_loss() {
             return is_misled || self.machine.damage().is_some() || failed_reads >= READ_TRIES.into();
         }
-        // One wrong read can hide damage, for example by flipping the damaged bit back. Recovery then finds a valid record
-        // that is invalid when it is read again. That looks like an eviction, so only the next start can report the loss.
-        let may_have_hidden_damage = wrong_reads > 0 && self.machine.damage().is_some();
+        // A record that is valid in one read only looks evicted to recovery, so only the next start can report the loss.
         let has_tail_changed = matches!(error, Error::Disk(disk::Error { operation: "recover", .. }));
-        is_misled || failed_reads > 0 || self.has_failed_change() || (may_have_hidden_damage && has_tail_changed)
+        is_misled || failed_reads > 0 || self.has_failed_change() || (has_tail_changed && self.may_have_hidden_damage())
+    }
+
+    /// Whether a wrong read of this operation may have hidden damage, for example by flipping the damaged bit back.
+    pub fn may_have_hidden_damage(&self) -> bool {
+        self.machine.damage().is_some() && wrong_reads(&self.disk.counters()) > wrong_reads(&self.at_operation)
     }
 
     /// Work in the background reports its error later, so the whole life counts.
@@ -53,4 +55,8 @@ impl<'a> Causes<'a> {
         let failures = |disk: &Counters| disk.eio_writes + disk.eio_syncs;
         !self.disk.is_running() || failures(&self.disk.counters()) > failures(&self.at_start)
     }
+}
+
+fn wrong_reads(disk: &Counters) -> u64 {
+    disk.rotten_reads + disk.misdirected_reads
 }

@@ -280,7 +280,9 @@ impl<S: Storage + 'static> Run<'_, S> {
     /// A store has opened, and then found a loss. If it did so again and again, its node would never replace it.
     fn note_late_loss(&mut self) -> Result<(), Stop> {
         let Some(damaged) = self.damaged.as_mut().filter(|_| self.target.as_built_in.is_some()) else { return Ok(()) };
-        if damaged.is_noted {
+        // A B+ tree refuses to open once it has noted damage. The other stores read their files to see if it is still there.
+        let reads_again = !matches!(self.scenario.options.engine.storage, StorageOptions::BTree { .. });
+        if damaged.is_noted && !(reads_again && self.causes.may_have_hidden_damage()) {
             return Err(self.wrong(
                 RECOVERY,
                 "forgotten-damage",
