@@ -88,7 +88,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str, closed: &[(Salt, u64)]) -> 
     tail.finish(path)?;
     if end < reader.length {
         probe!("torn record at the tail of the log");
-        file.set_len(end)?;
+        disk::cut_torn_tail(file, end, chunk())?;
     }
     file.sync()?;
     Ok(Recovery { recovered, end, plain_size, salt })

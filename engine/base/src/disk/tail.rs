@@ -1,11 +1,13 @@
-//! Helps recovery with the tail of a log: says where its headers can belong, and checks it while it is written again.
+//! Helps recovery with the tail of a log: says where its headers can belong, checks it while it is written again, and cuts it.
 //!
 //! After a failed sync, the last records of a log can be in the page cache only, and marked clean. Recovery replays them,
 //! and then reads and writes them again, so that its sync covers them. But the kernel can evict clean pages between the two
 //! reads. The second one then returns what the device has, and recovery would make that durable instead of the records
 //! that it has replayed. So the bytes that are written again must still be whole records.
 
-use super::{Error, ErrorKind};
+use std::ops::Range;
+
+use super::{Error, ErrorKind, File};
 
 /// The smallest unit that a device writes.
 const SECTOR: u64 = 512;
@@ -19,6 +21,27 @@ const PLACES: u64 = 64;
 pub fn places_of_header(found: u64, synced: u64, file_length: u64) -> impl Iterator<Item = u64> {
     let first = found + synced.min(file_length).saturating_sub(found).next_multiple_of(SECTOR);
     (0..PLACES).map(move |sectors| first + sectors * SECTOR).take_while(move |&place| place < file_length)
+}
+
+/// Removes the torn tail of a log, which begins at `end`. It is overwritten in pieces of `chunk` bytes. The caller must sync.
+///
+/// A cut alone is not enough. If a failed sync drops it, the next recovery sees a short file, while the device still has the
+/// tail. A whole record in that tail comes back after a power loss, if new records end just where it begins. So the tail
+/// first becomes durable zeros. If those are dropped, the file is still long, and the next recovery writes them again.
+pub fn cut_torn_tail(file: &impl File, end: u64, chunk: u64) -> Result<(), Error> {
+    match write_zeros(file, end..file.len()?, chunk) {
+        // Holes and copy-on-write make an overwrite need space. The log must open on a full disk too.
+        Ok(()) | Err(Error { kind: ErrorKind::NoSpace, .. }) => file.sync()?,
+        Err(error) => return Err(error),
+    }
+    file.set_len(end)
+}
+
+/// Fills a range of a file with zeros, in writes of at most `chunk` bytes.
+pub fn write_zeros(file: &impl File, range: Range<u64>, chunk: u64) -> Result<(), Error> {
+    let length_at = |at: u64| range.end.saturating_sub(at).min(chunk) as usize;
+    let zeros = vec![0; length_at(range.start)];
+    range.clone().step_by(chunk as usize).try_for_each(|at| file.write_at(&zeros[..length_at(at)], at))
 }
 
 /// What a valid header says about the content of its record.

@@ -24,7 +24,7 @@ knob! {
     CHUNK = "bitcask.recovery_chunk", 1 << 20, at least 16
 }
 
-fn chunk() -> u64 {
+pub(super) fn chunk() -> u64 {
     CHUNK.get() as u64
 }
 

@@ -163,7 +163,7 @@ impl<F: File> Wal<F> {
         }
         if end < log.len() {
             tracing::info!(target: "engine::storage::lsm::wal", path, end, cut = log.len() - end, "cut the torn tail");
-            file.set_len(end as u64)?;
+            disk::cut_torn_tail(&file, end as u64, log.len() as u64)?;
         }
         file.sync()?;
         Ok(Self { is_vouched_for, ..Self::new(id, file, end as u64, compression) })

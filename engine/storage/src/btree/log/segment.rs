@@ -122,14 +122,7 @@ impl<F: File> Segment<F> {
 
     /// Writes zeros.
     pub fn extend(&self, from: Lsn, to: Lsn) -> Result<(), Error> {
-        let zeros = vec![0; (to - from).min(CHUNK.get() as u64) as usize];
-        let mut at = from;
-        while at < to {
-            let count = (to - at).min(zeros.len() as u64);
-            self.file.write_at(&zeros[..count as usize], self.offset(at))?;
-            at += count;
-        }
-        Ok(())
+        Ok(disk::write_zeros(&self.file, self.offset(from)..self.offset(to), CHUNK.get() as u64)?)
     }
 
     /// Removes everything from an LSN on, durably.
@@ -256,7 +249,7 @@ impl<F: File> Segment<F> {
         }
         tail.finish(&self.path)?;
         if analysis.end < self.len()? {
-            self.file.set_len(self.offset(analysis.end))?;
+            disk::cut_torn_tail(&self.file, self.offset(analysis.end), CHUNK.get() as u64)?;
         }
         self.file.sync()?;
         self.synced.store(analysis.end, Ordering::Release);
