@@ -426,3 +426,28 @@ fn the_same_seed_has_the_same_outcome() {
         assert_eq!(doubled[name], 2 * count.as_u64().expect("a count"), "{name}");
     }
 }
+
+#[test]
+fn a_tail_that_recovery_has_cut_stays_away_after_any_failed_sync() {
+    let recover = |disk: &SimDisk| {
+        let file = disk.open("log")?;
+        if file.len()? > 100 {
+            engine_base::disk::cut_torn_tail(&file, 100, 300)?;
+        }
+        file.sync()
+    };
+    for after in 0..2 {
+        let disk = disk(DiskOptions::default(), 1);
+        durable_file(&disk, "log", &[7; 2_000]);
+        disk.aim(AimedFault { effect: Effect::DroppedPages, kind: Kind::Sync, after });
+        assert_eq!(kind(recover(&disk)), ErrorKind::Io);
+        disk.process_crash();
+        disk.restart();
+        recover(&disk).expect("recover");
+        disk.power_loss();
+        disk.restart();
+        let bytes = read_all(&disk, "log");
+        assert_eq!(bytes[..100], [7; 100]);
+        assert!(bytes[100..].iter().all(|&byte| byte == 0), "the tail is back after sync {after} has failed");
+    }
+}

@@ -63,7 +63,7 @@ impl<'a> Faults<'a> {
         let mut operations = operations.into_iter();
         let mut lives = Vec::new();
         while lives.is_empty() || operations.len() > 0 {
-            let share = operations.by_ref().take(1 + below(random, longest) as usize).collect();
+            let share: Vec<_> = operations.by_ref().take(1 + below(random, longest) as usize).collect();
             if begins_calmly && lives.is_empty() {
                 lives.push(Life { faults: Vec::from_iter(self.crash(random)), operations: share });
                 continue;
@@ -75,9 +75,32 @@ impl<'a> Faults<'a> {
             while chance(random, 300_000) {
                 lives.push(self.life(random, Vec::new()));
             }
+            lives.extend(self.retry_after_failed_recovery(random, &share).into_iter().flatten());
             lives.push(self.life(random, share));
         }
         lives
+    }
+
+    /// A power loss hits two batches, a sync of the recovery fails, and the first batch is tried again. Its record ends where
+    /// that of the second batch began, which must not come back. Independent batches rarely have equal lengths.
+    fn retry_after_failed_recovery(
+        &self,
+        random: &mut impl Draw,
+        operations: &[Operation],
+    ) -> Option<[Life<Operation>; 3]> {
+        let needed = [(Effect::PowerLoss, Kind::Sync), (Effect::DroppedPages, Kind::Sync)];
+        if !needed.iter().all(|fault| self.fatal.contains(fault)) || chance(random, 500_000) {
+            return None;
+        }
+        let mut batches = operations.iter().filter(|operation| matches!(operation, Operation::Apply(_))).cloned();
+        let (first, second) = (batches.next()?, batches.next()?);
+        // The first two syncs of a start are those of directories.
+        let fault = AimedFault { effect: Effect::DroppedPages, kind: Kind::Sync, after: 2 + scaled(random, 4) as u16 };
+        Some([
+            Life { faults: vec![Fault::PowerLoss], operations: vec![first.clone(), second] },
+            Life { faults: vec![Fault::Aimed(fault)], operations: Vec::new() },
+            Life { faults: vec![Fault::PowerLoss], operations: vec![first] },
+        ])
     }
 
     /// A life that works, and the starts that meet a series of damage to its files.
