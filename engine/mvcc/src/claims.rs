@@ -89,6 +89,9 @@ pub struct Attempt {
     pub at_once: BTreeSet<Lock>,
     /// The locks that end with the statement.
     pub momentary: Vec<Lock>,
+    /// The rows that the statement locks FOR KEY SHARE, and that an earlier claim covers. That mode lets others update a row, so the
+    /// statement has to look for newer versions of these too if it waits for another lock.
+    pub relocked: BTreeSet<Lock>,
     /// The advisory locks of the session, if the statement has changed them.
     pub session: Option<Vec<Lock>>,
     /// Whether the statement asks for explicit locks.

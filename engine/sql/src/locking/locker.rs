@@ -332,13 +332,12 @@ impl Progress {
 
     /// Whether a row has changed that the statement has looked at, and that the commit does not validate.
     fn has_newer_rows<S: Storage>(&self, txn: &Txn, store: &Store<S>) -> Result<bool, Failure> {
-        let has_looked =
-            txn.claims().is_some_and(|claims| claims.attempt.is_explicit || !claims.attempt.momentary.is_empty());
-        for lock in self
-            .granted
-            .iter()
-            .filter(|lock| has_looked && lock.mode == Mode::FOR_KEY_SHARE && space::is_data(&lock.key))
-        {
+        let Some(claims) = txn.claims() else { return Ok(false) };
+        if !claims.attempt.is_explicit && claims.attempt.momentary.is_empty() {
+            return Ok(false);
+        }
+        let locks = self.granted.iter().chain(&claims.attempt.relocked);
+        for lock in locks.filter(|lock| lock.mode == Mode::FOR_KEY_SHARE && space::is_data(&lock.key)) {
             let newer = match &lock.end {
                 // An escalated lock stands for all rows in its range.
                 Some(end) => {

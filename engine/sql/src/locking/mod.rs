@@ -95,6 +95,7 @@ pub(crate) fn lock_row(
     caller: Caller<'_>,
 ) -> Result<bool, Failure> {
     let (mut claims, key) = (claims(txn)?, table.row_key(key));
+    let before = claims.mark().locks;
     match wait {
         Wait::Block => claims.claim(&key, mode),
         _ if claims.try_claim(&key, mode) => {}
@@ -104,6 +105,9 @@ pub(crate) fn lock_row(
             drop(claims);
             return Err(not_available(&describe::row(table, &key, &caller.catalog()?)?).into());
         }
+    }
+    if mode == Mode::FOR_KEY_SHARE && claims.mark().locks == before {
+        claims.attempt.relocked.insert(Lock::new(&key[..], mode));
     }
     claims.validate(&key, mode);
     Ok(true)

@@ -151,6 +151,19 @@ fn an_escalated_key_share_lock_returns_the_rows_from_after_its_wait() {
 }
 
 #[test]
+fn a_row_with_an_earlier_key_share_lock_is_read_again_after_a_wait_for_another_row() {
+    let (_, mut a, mut b) = counters();
+    b.execute(&format!("{BEGIN}; SELECT * FROM t WHERE k = 1 FOR KEY SHARE")).unwrap();
+    a.execute(&format!("{BEGIN}; SELECT * FROM t WHERE k = 2 FOR UPDATE; {}", add(1))).unwrap();
+    thread::scope(|scope| {
+        let reader = scope.spawn(|| value(&mut b, "SELECT v FROM t ORDER BY k FOR KEY SHARE"));
+        await_waiter(&mut a);
+        a.execute("COMMIT").unwrap();
+        assert_eq!(reader.join().unwrap(), 1.into());
+    });
+}
+
+#[test]
 fn a_query_that_runs_again_passes_each_row_on_once() {
     let (_, mut a, mut b) = counters();
     a.execute("BEGIN; SELECT * FROM t WHERE k = 1 FOR UPDATE").unwrap();
