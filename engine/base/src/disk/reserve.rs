@@ -3,6 +3,9 @@
 //! The reserve consists of the files `reserve/0`, `reserve/1` and so on, which have equal sizes. A change that finds no space
 //! removes the last one, and tries again. To cut one large file would be simpler, but that can need space itself. Nobody reads or
 //! syncs the files, and anybody may remove them.
+//!
+//! Such a change often needs the space only for a while. A compaction of 2 MiB, for example, borrows eight files for its output, and
+//! then removes its input. The reserve [takes that space back](Reserve::take_back) at once, or another program could get it.
 
 use super::{Disk, Error, ErrorKind, File as _};
 use crate::mix::splitmix64;
@@ -16,6 +19,8 @@ const PIECES_AT_ONCE: u64 = 8;
 pub struct Reserve<D> {
     disk: D,
     pieces: u64,
+    /// How many files there were before some were [lent](Reserve::lend). 0 if all are back.
+    before_lending: u64,
 }
 
 fn path(piece: u64) -> String {
@@ -29,7 +34,7 @@ impl<D: Disk> Reserve<D> {
         while disk.exists(&path(pieces))? {
             pieces += 1;
         }
-        Ok(Self { disk, pieces })
+        Ok(Self { disk, pieces, before_lending: 0 })
     }
 
     /// Gives up the files from the first one on that a crash has left incomplete.
@@ -53,14 +58,42 @@ impl<D: Disk> Reserve<D> {
         self.remove(last).map(|()| true)
     }
 
+    /// Like [`Reserve::release`], until [`Reserve::take_back`] finds the space again.
+    pub(super) fn lend(&mut self) -> Result<bool, Error> {
+        self.before_lending = self.before_lending.max(self.pieces);
+        self.release()
+    }
+
+    /// Writes the files that were lent again, as far as the disk has space. If none was lent, it does not touch the disk.
+    pub(super) fn take_back(&mut self) -> Result<(), Error> {
+        if self.pieces < self.before_lending {
+            self.shrink_to(self.before_lending)?;
+            self.grow_to(self.before_lending)?;
+        }
+        if self.pieces >= self.before_lending {
+            self.before_lending = 0;
+        }
+        Ok(())
+    }
+
     /// Does a step towards holding so many bytes, as far as the disk has them.
     pub(super) fn resize(&mut self, bytes: u64) -> Result<(), Error> {
         let wanted = bytes.div_ceil(PIECE);
+        self.before_lending = self.before_lending.min(wanted);
         // One file too many may stay, so that a size which wavers causes no work.
-        while self.pieces > wanted + 1 || self.pieces > 0 && !self.disk.exists(&path(self.pieces - 1))? {
+        self.shrink_to(wanted + 1)?;
+        self.grow_to(wanted.min(self.pieces + PIECES_AT_ONCE))
+    }
+
+    /// Also stops counting the last files if somebody else has removed them.
+    fn shrink_to(&mut self, most: u64) -> Result<(), Error> {
+        while self.pieces > most || self.pieces > 0 && !self.disk.exists(&path(self.pieces - 1))? {
             self.release()?;
         }
-        let goal = wanted.min(self.pieces + PIECES_AT_ONCE);
+        Ok(())
+    }
+
+    fn grow_to(&mut self, goal: u64) -> Result<(), Error> {
         // With less to spare, the next write would remove the new file again.
         while self.pieces < goal && self.disk.free_space()?.is_some_and(|free| free >= 2 * PIECE) {
             match self.write(self.pieces) {

@@ -117,7 +117,8 @@ impl<D: Disk> DeferringDisk<D> {
         Self::with(disk, false)
     }
 
-    /// A disk that can [hold a reserve](Disk::hold_reserve), in the directory `reserve`. [`Disk::catch_up`] draws on it.
+    /// A disk that can [hold a reserve](Disk::hold_reserve), in the directory `reserve`. [`Disk::catch_up`] draws on it, and
+    /// refills it with the space that the changes have freed since.
     pub fn with_reserve(disk: D) -> Result<Self, Error> {
         let mut reserve = Reserve::open(disk.clone())?;
         reserve.drop_incomplete()?;
@@ -180,6 +181,33 @@ impl<D: Disk> DeferringDisk<D> {
         inode.write().file = Some(file);
         state.open.insert(path.to_owned(), Arc::downgrade(&inode));
         inode
+    }
+
+    /// Performs the changes that wait, until one finds no space even in the reserve.
+    fn perform_waiting(&self) -> Result<(), Error> {
+        if self.reserved() == 0 && self.disk.free_space()? == Some(0) {
+            self.state.write().warn_once();
+            return Ok(());
+        }
+        let mut state = self.state.write();
+        while let Some(change) = state.queue.front() {
+            while !self.perform(change)? {
+                if !self.reserve.as_ref().map_or(Ok(false), |reserve| reserve.write().lend())? {
+                    state.warn_once();
+                    return Ok(());
+                }
+            }
+            state.queue.pop_front();
+        }
+        probe!("a disk that was full has taken the changes that waited");
+        if std::mem::take(&mut state.has_warned) {
+            tracing::info!(target: "engine::disk::deferring", "the disk has space again");
+        }
+        state.names.clear();
+        for inode in std::mem::take(&mut state.shadowed) {
+            inode.write().shadow = None;
+        }
+        Ok(())
     }
 
     /// Performs a change that has waited. Returns false if it still finds no space.
@@ -316,31 +344,12 @@ impl<D: Disk> Disk for DeferringDisk<D> {
     }
 
     fn catch_up(&self) -> Result<(), Error> {
-        if !self.is_behind() {
-            return Ok(());
+        if self.is_behind() {
+            self.perform_waiting()?;
         }
-        if self.reserved() == 0 && self.disk.free_space()? == Some(0) {
-            self.state.write().warn_once();
-            return Ok(());
+        match &self.reserve {
+            Some(reserve) if !self.is_behind() => reserve.write().take_back(),
+            _ => Ok(()),
         }
-        let mut state = self.state.write();
-        while let Some(change) = state.queue.front() {
-            while !self.perform(change)? {
-                if !self.reserve.as_ref().map_or(Ok(false), |reserve| reserve.write().release())? {
-                    state.warn_once();
-                    return Ok(());
-                }
-            }
-            state.queue.pop_front();
-        }
-        probe!("a disk that was full has taken the changes that waited");
-        if std::mem::take(&mut state.has_warned) {
-            tracing::info!(target: "engine::disk::deferring", "the disk has space again");
-        }
-        state.names.clear();
-        for inode in std::mem::take(&mut state.shadowed) {
-            inode.write().shadow = None;
-        }
-        Ok(())
     }
 }
