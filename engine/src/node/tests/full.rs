@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::cluster::open_store;
 use super::panics::statement;
-use crate::disk::{DeferringDisk, Disk};
+use crate::disk::{DeferringDisk, Disk, File as _};
 use crate::node::protocol::{Body, Message, ReplyBody, Request};
 use crate::node::{self, Config, GatewayOptions, Input, Node, Ready};
 use crate::raft;
@@ -189,6 +189,31 @@ fn only_removals_may_use_the_reserve() {
     disk.limit_space(512 << 10);
     assert_eq!(client.execute("DELETE FROM t", false), Err(SqlState::DISK_FULL));
     client.execute("DROP TABLE t", false).unwrap();
+}
+
+/// A compaction does this: it writes a copy, and removes the original.
+#[test]
+fn space_that_was_borrowed_returns_to_the_reserve_without_a_tick() {
+    let disk = FaultyDisk::default();
+    let deferring = DeferringDisk::with_reserve(disk.clone()).unwrap();
+    let write = |path| deferring.open(path).unwrap().write_at(&vec![1; 3 << 20], 0).unwrap();
+    let files_after_catching_up = || {
+        deferring.catch_up().unwrap();
+        disk.list("reserve").unwrap().len()
+    };
+    disk.limit_space(1 << 30);
+    write("original");
+    // Each call writes only half of the files.
+    deferring.hold_reserve(4 << 20).and_then(|()| deferring.hold_reserve(4 << 20)).unwrap();
+    assert_eq!(files_after_catching_up(), 16);
+
+    disk.limit_space(0);
+    write("copy");
+    assert_eq!(files_after_catching_up(), 4);
+    deferring.remove("original").unwrap();
+    assert_eq!(files_after_catching_up(), 15, "the space of one file stays free for small writes");
+    disk.limit_space(1 << 30);
+    assert_eq!(files_after_catching_up(), 16, "the reserve takes no more than it has lent");
 }
 
 #[test]
