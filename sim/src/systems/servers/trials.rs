@@ -9,6 +9,7 @@ use std::time::Duration;
 use engine::disk::{Disk, File};
 use engine::mvcc::Store;
 use engine::node::protocol::next_transaction;
+use engine::probe;
 use engine::sql::SqlState;
 
 use futures_util::future::join;
@@ -223,10 +224,12 @@ async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
     writer.query("BEGIN; UPDATE trials SET v = 'in doubt' WHERE k = 0").await?;
     let (inside, outside): (Vec<_>, Vec<_>) = world.members().into_iter().partition(|other| Rc::ptr_eq(other, machine));
     cut(world, &inside, &outside, true);
+    let parts_sent = || probe::counts().get("a commit has sent a part").copied();
+    let parts_before = parts_sent();
     let (read, commit) = join(reader.query("TABLE trials"), writer.query("COMMIT")).await;
-    // This knob can stage even a small commit. It has then sent only parts, so the node knows that it has failed.
-    let is_staged = world.scenario.environment.knobs.contains_key("node.commit_part")
-        && commit.as_ref().is_err_and(|failure| !failure.is_in_doubt());
+    // Knobs can stage even a small commit, directly or by making its writes spill. It has then sent only parts, so the node knows
+    // that it has failed. A part can also be the advisor's, so the commit may still be in doubt.
+    let is_staged = parts_sent() > parts_before && commit.as_ref().is_err_and(|failure| !failure.is_in_doubt());
     let of_commit = if is_staged { SqlState::CANNOT_CONNECT_NOW } else { SqlState::STATEMENT_COMPLETION_UNKNOWN };
     let expected = [("a read", read, SqlState::CANNOT_CONNECT_NOW), ("a commit", commit, of_commit)];
     expected.into_iter().try_for_each(|(what, answer, state)| {
