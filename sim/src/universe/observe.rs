@@ -81,6 +81,11 @@ impl<S: System> Universe<S> {
         for (index, term, voters) in node.configurations(node.base().0 + 1, status.last) {
             monitor.configuration(index, term, voters);
         }
+        if status.last > monitor.persisted_index(usize::from(id)) {
+            // A crash can come after the node has written entries, and before it was observed. Recovery has made them durable,
+            // so the node acknowledges them without writing them again.
+            result = result.and_then(|()| monitor.persisted(usize::from(id), status.last));
+        }
         if !silent && self.scenario.engine.log_margin.is_some() && status.applied > monitor.highest_committed() {
             // A leader has crashed in the turn of this commit. Its snapshot can pass the commit on.
             result = result.and_then(|()| monitor.committed(usize::from(id), status.applied));
