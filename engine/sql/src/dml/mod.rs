@@ -36,7 +36,7 @@ pub(crate) use foreign::{constraint_key, has_key, refers, violation};
 pub(crate) use load::load;
 pub(crate) use merge::merge;
 pub(crate) use write::{check_row, duplicate, put_row, rows_of};
-pub(crate) use writing::Writing;
+pub(crate) use writing::{Part, Writing};
 
 use foreign::References;
 use write::{Change, add_new, apply, remove_old};
@@ -192,7 +192,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             // One row at a time, because the next one may conflict with this one.
             if new.is_some()
                 && let Some(Change { key, new: Some(new), .. }) =
-                    writing.write(target, Change { key, old: Some(old), new })?
+                    writing.write_present(target, Change { key, old: Some(old), new })?
             {
                 touched.insert(key);
                 count += 1;

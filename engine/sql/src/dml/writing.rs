@@ -2,12 +2,14 @@
 //!
 //! A trigger, a volatile function or another part of a WITH can write between the statement's read of a row and its write. The
 //! statement is then *interleaved*: it writes row by row, and first compares each row with the stored one. It would otherwise
-//! remove the wrong index entries.
+//! remove the wrong index entries. Equal values do not prove that it is the same row, so the statement also remembers at which keys
+//! it has replaced a row itself.
 //!
 //! A volatile function also *watches* its statement: it sees the rows that are written so far. Such a statement computes each row
 //! only after it has written the one before, so `VALUES (next_number()), (next_number())` gets two numbers. Its scans still read
 //! the state at its start.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::trigger::Queue;
@@ -26,6 +28,19 @@ use crate::types::{Dialect, Value};
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{self as mvcc, Past, Read, Savepoint, Transaction};
 
+/// Which part of a statement is writing.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Part {
+    /// All of a statement without writes within WITH.
+    Whole,
+    /// A write within WITH.
+    Common,
+    /// The statement after the writes within its WITH.
+    Main,
+    /// The actions of foreign keys, which read the present rows.
+    Actions,
+}
+
 pub(crate) struct Writing<'a> {
     pub txn: &'a mut dyn Transaction,
     /// If it is watched, a second way into the transaction. Its source reads through that while it writes.
@@ -35,8 +50,10 @@ pub(crate) struct Writing<'a> {
     pub(super) viewer: Viewer<'a>,
     /// Whether it belongs to a routine.
     pub is_nested: bool,
-    /// Whether it has writes within WITH.
-    pub is_staged: bool,
+    pub part: Part,
+    /// The storage keys whose row is no longer that of the statement's start, whatever its values: a write within WITH has changed
+    /// the row, or the statement has moved another row there.
+    replaced: BTreeSet<Vec<u8>>,
     /// If it is interleaved, the state that its queries read.
     start: Option<Savepoint>,
     /// The state that its CHECK constraints and policies read, if one of them may read tables.
@@ -57,7 +74,8 @@ impl<'a> Writing<'a> {
             environment,
             viewer: Viewer::User(environment.variables),
             is_nested: false,
-            is_staged: false,
+            part: Part::Whole,
+            replaced: BTreeSet::new(),
             start: None,
             start_of_checks: None,
             tables: Vec::new(),
@@ -221,29 +239,52 @@ impl<'a> Writing<'a> {
     }
 
     /// Checks and writes one row, with its triggers. Returns the change as it was made, with the new key; `None` if it is skipped.
-    pub(super) fn write(&mut self, target: &Target, Change { key, old, new }: Change) -> Result<Option<Change>> {
-        let (table, mut rows) = (&target.table, [old, new]);
-        // Of several parts of a WITH, only the first one changes a row.
-        if self.is_staged && !self.is_stored(table, &key, rows[0].as_ref())? || !self.before_row(table, &mut rows)? {
+    pub(super) fn write(&mut self, target: &Target, change: Change) -> Result<Option<Change>> {
+        let (table, key, old) = (&target.table, &change.key, change.old.as_ref());
+        let is_replaced = old.is_some() && !self.replaced.is_empty() && self.replaced.contains(&table.row_key(key));
+        match self.part {
+            // Of several parts of a WITH, only the first one changes a row.
+            Part::Common | Part::Main if is_replaced || !self.is_stored(table, key, old)? => Ok(None),
+            Part::Whole if is_replaced => Err(changed_by_routine(table).into()),
+            _ => self.write_present(target, change),
+        }
+    }
+
+    /// Like [`Writing::write`], for a row that was read just now and not at the statement's start.
+    pub(super) fn write_present(&mut self, target: &Target, change: Change) -> Result<Option<Change>> {
+        let (table, key, mut rows) = (&target.table, change.key, [change.old, change.new]);
+        if !self.before_row(table, &mut rows)? {
             return Ok(None);
         }
         let event = if rows[0].is_some() { Event::Update } else { Event::Insert };
         rows[1] = rows[1].take().map(|new| self.check_row(target, event, new)).transpose()?;
         if !self.is_stored(table, &key, rows[0].as_ref())? {
-            let message = format!(
-                "a trigger or function has changed a row of {:?} that its statement changes",
-                table.qualified_name()
-            );
-            return Err(Error::new(SqlState::TRIGGERED_DATA_CHANGE, message).with_hint("use an AFTER trigger").into());
+            return Err(changed_by_routine(table).into());
         }
+        let is_insert = rows[0].is_none();
         let mut old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
         self.complete(target, old.as_mut())?;
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
         self.counter.add(table, std::slice::from_ref(&change));
-        let key = apply(table, vec![change], self.txn, &mut self.references, self.viewer)?.unwrap_or(key);
+        let new_key = apply(table, vec![change], self.txn, &mut self.references, self.viewer)?;
+        if !is_insert {
+            self.note_replaced(table, &key, new_key.as_ref());
+        }
         self.after_row(table, &rows)?;
         let [old, new] = rows;
-        Ok(Some(Change { key, old, new }))
+        Ok(Some(Change { key: new_key.unwrap_or(key), old, new }))
+    }
+
+    /// Keeps only the keys that the statement could meet again: it meets each row once in each of its parts.
+    fn note_replaced(&mut self, table: &Table, old_key: &RowKey, new_key: Option<&RowKey>) {
+        if self.part == Part::Common {
+            self.replaced.insert(table.row_key(old_key));
+        }
+        if let Some(new_key) =
+            new_key.filter(|key| *key != old_key && self.is_interleaved() && self.part != Part::Actions)
+        {
+            self.replaced.insert(table.row_key(new_key));
+        }
     }
 
     /// Like [`Writing::write`], but all at once if possible. Returns how many changes were made.
@@ -280,8 +321,7 @@ impl<'a> Writing<'a> {
     }
 
     fn settle(&mut self) -> Result<()> {
-        // A foreign key action must not skip a row.
-        self.is_staged = false;
+        self.part = Part::Actions;
         self.end_writes()?;
         References::settle(self)?;
         self.end_writes()?;
@@ -300,4 +340,10 @@ impl<'a> Writing<'a> {
         }
         self.after_statement()
     }
+}
+
+fn changed_by_routine(table: &Table) -> Error {
+    let message =
+        format!("a trigger or function has changed a row of {:?} that its statement changes", table.qualified_name());
+    Error::new(SqlState::TRIGGERED_DATA_CHANGE, message).with_hint("use an AFTER trigger")
 }

@@ -300,7 +300,7 @@ fn call(
 
 fn run_stages(stages: &[Body], first: usize, writing: &mut Writing<'_>) -> Result<()> {
     writing.interleave();
-    writing.is_staged = true;
+    writing.part = dml::Part::Common;
     let params = writing.params.to_mut();
     params.resize(params.len().max(first), Value::Null);
     params.splice(first..first, Value::nulls(stages.len()));
@@ -310,5 +310,6 @@ fn run_stages(stages: &[Body], first: usize, writing: &mut Writing<'_>) -> Resul
             writing.params.to_mut()[at] = Value::Array(rows.collect());
         }
     }
+    writing.part = dml::Part::Main;
     Ok(())
 }
