@@ -165,13 +165,6 @@ impl State {
 
     /// The change as it is to be stored. `None` if it is skipped.
     pub fn admit(&mut self, table: usize, change: Change) -> Outcome<Option<Change>> {
-        if let Some(old) = change[0].filter(|_| self.progress.common_rows.is_some()) {
-            // If two parts of a WITH change a row, only the first one counts. The model knows a row only by its values.
-            assume(self.changes(table).all(|[_, new]| new != Some(old)))?;
-            if !self.tables[table].contains(&old) {
-                return Ok(None);
-            }
-        }
         let change = self.pass(Moment::BeforeRow, table, Event::of(change), change);
         require(change.and_then(|[_, new]| new).is_none_or(|new| self.schema.tables[table].accepts(new)), VIOLATION)?;
         Ok(change)

@@ -210,7 +210,12 @@ impl Generator<'_> {
                     (Some(old), Some((_, new, filter))) => {
                         require(!written.contains(&old), CARDINALITY_VIOLATION)?;
                         let change = [Some(old), Some(new.of(state, [old, row]))];
-                        if filter.of(state, [old, row]) { state.admit(table, change)? } else { None }
+                        if !filter.of(state, [old, row]) {
+                            continue;
+                        }
+                        // The write in WITH has left this row. PostgreSQL refuses to update it, and the engine does not.
+                        assume(state.changes(table).all(|[_, new]| new != Some(old)))?;
+                        state.admit(table, change)?
                     }
                 };
                 let Some(change @ [_, Some(new)]) = change else { continue };
@@ -251,6 +256,10 @@ impl Generator<'_> {
                     agreed(partners.iter().map(|&s| row.of(state, [t, s])))
                 };
                 let new = new.as_ref().map(|new| compute(state, new, old)).transpose()?;
+                // If two parts of a WITH change a row, only the first one counts, even if it has kept the values.
+                if state.changes(table).any(|[changed, _]| changed == Some(old)) {
+                    continue;
+                }
                 let Some(change) = state.admit(table, [Some(old), new])? else { continue };
                 changes.push(change);
                 returned.push(compute(state, &returning, change[1].unwrap_or(old))?);
