@@ -228,7 +228,7 @@ async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
     let parts_before = parts_sent();
     let (read, commit) = join(reader.query("TABLE trials"), writer.query("COMMIT")).await;
     // Knobs can stage even a small commit, directly or by making its writes spill. It has then sent only parts, so the node knows
-    // that it has failed. A part can also be the advisor's, so the commit may still be in doubt.
+    // that it has failed. A part can also be that of the index advisor, so the commit may still be in doubt.
     let is_staged = parts_sent() > parts_before && commit.as_ref().is_err_and(|failure| !failure.is_in_doubt());
     let of_commit = if is_staged { SqlState::CANNOT_CONNECT_NOW } else { SqlState::STATEMENT_COMPLETION_UNKNOWN };
     let expected = [("a read", read, SqlState::CANNOT_CONNECT_NOW), ("a commit", commit, of_commit)];
