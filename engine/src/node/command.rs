@@ -128,6 +128,19 @@ impl Command {
         }
     }
 
+    /// How many keys of a transaction the command sets or removes.
+    pub(super) fn written_keys(&self) -> usize {
+        match self {
+            Self::Commit { commit, .. }
+            | Self::CommitAt { commit, .. }
+            | Self::CommitLocked { commit, .. }
+            | Self::CommitExtended { commit, .. }
+            | Self::CommitStep { commit, .. } => commit.writes.len(),
+            Self::Stage(part) => part.writes.len(),
+            _ => 0,
+        }
+    }
+
     /// Whether these bytes are a [`Command::Stage`]. To decode a part would copy all its writes.
     pub(super) fn is_part(bytes: &[u8]) -> bool {
         /// The position of the variant in the list of commands.

@@ -20,29 +20,32 @@ use crate::storage::Storage;
 /// How long a gateway waits for a leader.
 pub(super) struct Patience {
     limit_ticks: u64,
-    /// The last tick at which a leader was known.
-    last_led: u64,
+    /// The last tick at which a leader was known, or the node was stranded.
+    since: u64,
 }
 
 impl<D: Disk, S: Storage> Node<D, S> {
     /// Lets the requests that need a leader fail, once the node has known none for so many ticks. By default they wait.
     pub fn limit_wait_for_leader(&mut self, ticks: u64) {
-        self.gateway.patience = Some(Patience { limit_ticks: ticks, last_led: self.gateway.now });
+        self.gateway.patience = Some(Patience { limit_ticks: ticks, since: self.gateway.now });
+    }
+
+    pub(super) fn tick_leaderless(&mut self) -> Result<(), Error> {
+        // A full disk can keep a node from hearing its leader. Its clients then get the error for that, see `peer_space`.
+        let is_waiting = self.raft.leader().is_none() && !self.is_stranded();
+        let gateway = &mut self.gateway;
+        let Some(patience) = &mut gateway.patience else { return Ok(()) };
+        if !is_waiting {
+            patience.since = gateway.now;
+        }
+        if gateway.now - patience.since < patience.limit_ticks {
+            return Ok(());
+        }
+        gateway.give_up_all(&no_quorum(), &mut self.out)
     }
 }
 
 impl Gateway {
-    pub(super) fn tick_leaderless(&mut self, has_leader: bool, out: &mut Ready) -> Result<(), Error> {
-        let Some(patience) = &mut self.patience else { return Ok(()) };
-        if has_leader {
-            patience.last_led = self.now;
-        }
-        if self.now - patience.last_led < patience.limit_ticks {
-            return Ok(());
-        }
-        self.give_up_all(&no_quorum(), out)
-    }
-
     /// Ends all requests that wait for the cluster.
     pub(super) fn give_up_all(&mut self, cause: &sql::Error, out: &mut Ready) -> Result<(), Error> {
         self.reads.forget_unconfirmed();

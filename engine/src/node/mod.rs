@@ -364,7 +364,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
                 self.gateway.tick_jobs();
-                self.gateway.tick_leaderless(self.raft.leader().is_some(), &mut self.out)?;
+                self.tick_leaderless()?;
                 self.gateway.tick_locks(&mut self.out)?;
                 if let Some(manager) = &mut self.lock_manager {
                     manager.tick(&self.config.gateway, &mut self.gateway.journal);

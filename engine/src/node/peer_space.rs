@@ -8,6 +8,7 @@
 //! - Meanwhile that follower is *stranded*: it cannot read the present. So it fails its clients' requests, and no longer holds the
 //!   watermark. The leader shortens its log, so that a snapshot can take the follower past data that were dropped since.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::protocol::Message;
 use super::room::{Demand, LAST_SPACE, Room};
 use super::signals::Content;
-use super::{Error, Node, ReplicaState};
+use super::{Command, Error, Node, ReplicaState};
 use crate::disk::Disk;
 use crate::mvcc::Effect;
 use crate::raft::{self, Append, Entry, Envelope, Index, Members, NodeId, Role};
@@ -34,7 +35,11 @@ pub(super) struct SpaceReport {
 
 impl SpaceReport {
     fn fits(self, demand: Demand) -> bool {
-        !self.refuses_entries && !self.is_stranded && self.room.is_none_or(|room| room.fits(demand))
+        self.has_room(|room| room.fits(demand))
+    }
+
+    fn has_room(self, is_enough: impl Fn(Room) -> bool) -> bool {
+        !self.refuses_entries && !self.is_stranded && self.room.is_none_or(is_enough)
     }
 
     /// Whether the difference is too small for a signal of its own.
@@ -128,13 +133,14 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.gateway.space.peers.refused_at.is_some_and(|at| self.gateway.now - at < self.election_timeouts(timeouts))
     }
 
-    fn others_have_room(&self, demand: Demand) -> bool {
-        self.raft.members().is_quorum(|id| self.gateway.space.peers.has_room(id, demand))
+    fn others_have_room(&self, is_enough: impl Fn(Room) -> bool) -> bool {
+        let reports = &self.gateway.space.peers.reports;
+        self.raft.members().is_quorum(|id| reports.get(&id).is_some_and(|report| report.has_room(&is_enough)))
     }
 
     fn hand_over_for_space(&mut self) {
         let Some(room) = self.gateway.space.measured else { return };
-        let is_held_up = |demand: &Demand| !room.fits(*demand) && self.others_have_room(*demand);
+        let is_held_up = |demand: &Demand| !room.fits(*demand) && self.others_have_room(|other| other.fits(*demand));
         let Some(demand) = [Demand::BATCH, Demand::ORDINARY].into_iter().find(is_held_up) else { return };
         let fit = self.peer_states().filter(|(id, state)| {
             *state == ReplicaState::Sound
@@ -183,8 +189,14 @@ impl<D: Disk, S: Storage> Node<D, S> {
         }
         let demand = Demand { effect: Effect::Deletes, keys: 1, bytes };
         let needed = demand.at(room.cost);
-        // This is laxer than any gateway, because an entry that cannot commit blocks those that would free space.
-        let fits = room.fits(demand) || !self.others_have_room(demand) && room.free >= needed + LAST_SPACE / 4;
+        // A DELETE has few bytes, but can change many pages. A full node has only its reserve for them, so it counts the keys.
+        let keys = LazyCell::new(|| most_keys(append.entries.iter().filter(is_new_command)));
+        let is_enough = |room: Room| {
+            room.fits(demand) && (!room.is_full() || room.fits(Demand { effect: Effect::Drops, keys: *keys, bytes }))
+        };
+        // This is laxer than any gateway, because an entry that cannot commit blocks those that would free space. The others are
+        // judged by the same rule, so that two followers do not leave the entry to each other.
+        let fits = is_enough(room) || !self.others_have_room(is_enough) && room.free >= needed + LAST_SPACE / 4;
         if fits {
             self.gateway.space.take(needed);
         }
@@ -207,6 +219,13 @@ impl<D: Disk, S: Storage> Node<D, S> {
             });
         }
     }
+}
+
+/// The keys that the largest of these commands writes. A B+ tree can free its log between two commands.
+fn most_keys<'a>(entries: impl Iterator<Item = &'a Entry>) -> usize {
+    // A command that cannot be decoded writes nothing: it stops the node when it is applied.
+    let commands = entries.filter_map(|entry| Command::decode(entry.payload.command()?).ok());
+    commands.map(|command| command.written_keys()).max().unwrap_or(0)
 }
 
 #[cfg(test)]

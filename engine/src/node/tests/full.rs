@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use super::cluster::open_store;
 use super::panics::statement;
 use crate::disk::{DeferringDisk, Disk, File as _};
+use crate::mvcc::Commit;
+use crate::node::peer_space::SpaceReport;
 use crate::node::protocol::{Body, Message, ReplyBody, Request};
-use crate::node::{self, Config, GatewayOptions, Input, Node, Ready};
+use crate::node::{self, Command, Config, GatewayOptions, Input, Node, Ready};
 use crate::raft;
 use crate::sql::{Output, SqlState};
-use crate::storage::BitCask;
+use crate::storage::{BTree, BTreeOptions, BitCask};
 use engine_testing::faulty::FaultyDisk;
 
 /// The only node of a cluster, with one client.
@@ -216,6 +218,19 @@ fn space_that_was_borrowed_returns_to_the_reserve_without_a_tick() {
     assert_eq!(files_after_catching_up(), 16, "the reserve takes no more than it has lent");
 }
 
+/// Node 2 leads term 1, and has committed these entries, which follow the one at `prev_index`.
+fn append(prev_index: u64, commands: Vec<Command>) -> Input {
+    let entry = |(index, command): (u64, Command)| raft::Entry {
+        index,
+        term: 1,
+        payload: raft::Payload::Command(command.encode().unwrap()),
+    };
+    let (prev_term, commit) = (prev_index.min(1), prev_index + commands.len() as u64);
+    let entries = (prev_index + 1..).zip(commands).map(entry).collect();
+    let append = raft::Append { prev_index, prev_term, entries, commit, round: 0, matched: 0 };
+    Input::Peer(Message::Raft(raft::Envelope { from: 2, to: 1, term: 1, message: raft::Message::Append(append) }))
+}
+
 #[test]
 fn a_full_follower_waits_and_catches_up() {
     let disk = FaultyDisk::default();
@@ -226,12 +241,61 @@ fn a_full_follower_waits_and_catches_up() {
     node.keep_reserve().unwrap();
     for (space, answers) in [(0, false), (0, false), (1 << 30, true)] {
         disk.limit_space(space);
-        let append = raft::Append { prev_index: 0, prev_term: 0, entries: Vec::new(), commit: 0, round: 0, matched: 0 };
-        let envelope = raft::Envelope { from: 2, to: 1, term: 1, message: raft::Message::Append(append) };
         node.step(Input::Tick).unwrap();
-        node.step(Input::Peer(Message::Raft(envelope))).unwrap();
+        node.step(append(0, Vec::new())).unwrap();
         let mut ready = Ready::default();
         node.ready(&mut ready).unwrap();
         assert_eq!(ready.messages.iter().any(|message| matches!(message, Message::Raft(_))), answers);
+    }
+}
+
+#[test]
+fn a_mute_follower_blames_its_disk_however_long_it_has_no_leader() {
+    let disk = FaultyDisk::default();
+    node::format(&disk).unwrap();
+    let deferring = DeferringDisk::new(disk.clone());
+    let config = Config { peers: [2, 3].into(), ..config() };
+    let mut node = Node::open(config, deferring.clone(), 1, open_store(&deferring)).unwrap();
+    node.keep_reserve().unwrap();
+    node.limit_wait_for_leader(100);
+    let mut client = Alone { node, connection: 0, requests: 0 };
+    let ReplyBody::Connected(connection) = client.ask(Body::Connect) else { panic!("not connected") };
+    client.connection = connection;
+    disk.limit_space(0);
+    client.node.step(append(0, Vec::new())).unwrap();
+    // Each of them waits for a tick.
+    for _ in 0..300 {
+        assert_eq!(client.execute("SELECT * FROM t", false), Err(SqlState::DISK_FULL));
+    }
+    disk.limit_space(1 << 30);
+    client.node.step(Input::Tick).unwrap();
+    assert_eq!(client.execute("SELECT * FROM t", false), Err(SqlState::CANNOT_CONNECT_NOW));
+}
+
+#[test]
+fn a_full_follower_takes_no_removal_whose_pages_would_use_up_its_reserve() {
+    const ROWS: u16 = 1_000;
+    let write = |transaction: u64, rows: u16, value: Option<Vec<u8>>| {
+        let writes = (0..rows).map(|row| (row.to_be_bytes().to_vec(), value.clone())).collect();
+        let commit = Commit { snapshot: transaction - 1, writes, read_keys: Vec::new(), read_ranges: Vec::new() };
+        vec![Command::Commit { client: 1, transaction, output: Output::Commit, commit }]
+    };
+    for (rows, peers_have_room, is_taken) in [(ROWS, true, false), (ROWS, false, true), (10, true, true)] {
+        let disk = FaultyDisk::default();
+        node::format(&disk).unwrap();
+        let config = Config { peers: [2, 3].into(), ..config() };
+        let store = |_| BTree::open(disk.clone(), "store", BTreeOptions::default());
+        let mut node = Node::open(config, disk.clone(), 1, store).unwrap();
+        node.keep_reserve().unwrap();
+        node.step(append(0, write(1, ROWS, Some(vec![7; 900])))).unwrap();
+        while node.ready(&mut Ready::default()).unwrap() {}
+        if peers_have_room {
+            node.gateway.space.peers.reports.extend([2, 3].map(|peer| (peer, SpaceReport::default())));
+        }
+        disk.limit_space(3 << 20);
+        node.step(Input::Tick).unwrap();
+        assert!(node.is_disk_full());
+        node.step(append(1, write(2, rows, None))).unwrap();
+        assert_eq!(node.raft.last_index(), 1 + u64::from(is_taken), "{rows} rows");
     }
 }
