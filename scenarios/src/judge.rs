@@ -70,6 +70,8 @@ pub(crate) struct Run<'a> {
     pub(crate) final_read: Option<&'a FinalRead>,
     /// Whether the nodes knew the time.
     pub(crate) has_clocks: bool,
+    /// Whether their joins used temporary files.
+    pub(crate) spills: bool,
     history: History,
     /// The level that a real database is held to. It reports no positions.
     promised: Option<Level>,
@@ -78,7 +80,8 @@ pub(crate) struct Run<'a> {
 /// Judges a run by the [merged](Recorder::merge) records of all clients and by the final content of the tables.
 pub fn judge(scenario: &Scenario, recorder: &Recorder, final_read: Option<&FinalRead>) -> Vec<CheckResult> {
     let history = History { transactions: recorder.history(), timed: true, ..History::default() };
-    let run = Run { recorder, final_read, has_clocks: scenario.needs_time(), history, promised: None };
+    let (has_clocks, spills) = (scenario.needs_time(), scenario.spills());
+    let run = Run { recorder, final_read, has_clocks, spills, history, promised: None };
     let workload = scenario.workload.definition();
     let mut results = vec![answers(recorder)];
     results.extend(workload.judge(&run));
@@ -105,7 +108,7 @@ pub fn judge_without_positions(
     promised: Level,
 ) -> Vec<CheckResult> {
     let history = History { transactions: recorder.history(), timed: true, ..History::default() };
-    let run = Run { recorder, final_read, has_clocks: true, history, promised: Some(promised) };
+    let run = Run { recorder, final_read, has_clocks: true, spills: false, history, promised: Some(promised) };
     let mut results = vec![answers(recorder)];
     if let Some(FinalRead { values, lists, .. }) = final_read {
         let verdict = durability::check_by_time(&run.history.transactions, values, lists);

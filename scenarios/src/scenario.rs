@@ -15,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
+/// The knob for the bytes that an operator may hold before it uses temporary files.
+pub(crate) const SPILL_KNOB: &str = "spill.memory";
+
 /// Everything that decides how a simulated run goes: the cluster, its environment, the faults and the clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -266,6 +269,11 @@ impl Scenario {
         let mut steps = self.clients.iter().flat_map(|client| &client.steps);
         self.workload.needs_time()
             || steps.any(|step| matches!(&step.operation, Operation::Script { statements } if reads_clock(statements)))
+    }
+
+    /// Whether the nodes write the rows of even small sorts, groups and joins to temporary files.
+    pub(crate) fn spills(&self) -> bool {
+        self.knobs.contains_key(SPILL_KNOB)
     }
 
     /// The tables, transactions and rules of its scenario file, if it has one.

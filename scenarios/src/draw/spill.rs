@@ -4,18 +4,17 @@
 //! draw of its own, in place of the usual one over all sizes.
 
 use super::region::{Record, Region};
-use crate::scenario::Scenario;
+use crate::scenario::{SPILL_KNOB, Scenario};
 
-const KNOB: &str = "spill.memory";
 /// The share of the seeds.
 const PERCENT: u64 = 25;
 
 pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
     let mut record: Record<8> = region.record();
-    scenario.knobs.remove(KNOB);
+    scenario.knobs.remove(SPILL_KNOB);
     if record.percent(PERCENT) {
         // With 0, each row goes to a file. With more, a part stays in memory.
         let bytes = if record.percent(60) { 0 } else { record.scale(16, 512) };
-        scenario.knobs.insert(KNOB.to_owned(), bytes as usize);
+        scenario.knobs.insert(SPILL_KNOB.to_owned(), bytes as usize);
     }
 }

@@ -8,6 +8,7 @@ use std::mem::{Discriminant, discriminant};
 use engine::sql::types::{Column, Value};
 use engine::sql::{Error, Output};
 
+use super::inputs::mention;
 use crate::shown::Shown as _;
 
 pub(super) type Answer = Result<Output, Error>;
@@ -36,6 +37,14 @@ pub(super) fn fits(expected: &[&Answer], found: &Answer) -> bool {
     let (Some(outputs), Ok(found)) = (outputs, found) else { return true };
     let all_rows: Vec<&[Vec<Value>]> = outputs.iter().map(|output| table(output).1).collect();
     agrees(&outputs, found, heading) && agrees(&outputs, found, without_rows) && rows_fit(&all_rows, table(found).1)
+}
+
+/// Whether a join can explain the difference, if it returns its rows in another order because it uses temporary files. An
+/// UPDATE or DELETE with a subquery is such a join. If several of its rows violate constraints, the error names the first.
+pub(super) fn fails_on_another_row(sql: &str, expected: &[&Answer], found: &Answer) -> bool {
+    let is_violation = |answer: &Answer| answer.as_ref().is_err_and(|error| error.state.code().starts_with("23"));
+    let is_join = mention(&[sql], "update delete") && mention(&[sql], "select");
+    is_violation(found) && expected.iter().copied().any(is_violation) && is_join
 }
 
 fn table(output: &Output) -> (&[Column], &[Vec<Value>]) {
@@ -88,6 +97,8 @@ fn sorted(rows: &[Vec<Value>], columns: &[usize]) -> Vec<Vec<Option<String>>> {
 
 #[cfg(test)]
 mod tests {
+    use engine::sql::SqlState;
+
     use super::*;
 
     #[expect(clippy::unnecessary_wraps, reason = "an answer can be an error")]
@@ -104,6 +115,22 @@ mod tests {
             assert!(!fits(&[&expected], &answer(wrong)), "{wrong:?}");
         }
         assert!(!fits(&[&Ok(Output::Update { count: 1 })], &Ok(Output::Update { count: 2 })));
+    }
+
+    #[test]
+    fn only_a_write_with_a_subquery_may_name_another_row() {
+        let error = |state, key: u8| Err(Error::new(state, format!("key {key}")));
+        let (ten, eleven) = (error(SqlState::UNIQUE_VIOLATION, 10), error(SqlState::UNIQUE_VIOLATION, 11));
+        let join = "UPDATE a SET k = k + 9 WHERE n IN (SELECT k FROM b)";
+        assert!(!fits(&[&ten], &eleven));
+        assert!(fails_on_another_row(join, &[&ten], &eleven));
+        for sql in ["UPDATE a SET k = k + 9", "INSERT INTO a SELECT k FROM b ORDER BY k"] {
+            assert!(!fails_on_another_row(sql, &[&ten], &eleven), "{sql}");
+        }
+        for other in [Ok(Output::Update { count: 2 }), error(SqlState::SYNTAX_ERROR, 11)] {
+            assert!(!fails_on_another_row(join, &[&ten], &other), "{other:?}");
+            assert!(!fails_on_another_row(join, &[&other], &ten), "{other:?}");
+        }
     }
 
     #[test]

@@ -20,9 +20,10 @@ pub(super) fn may_vary(statements: &[String]) -> bool {
     reads_clock(statements) || mention(statements, OF_CHANCE)
 }
 
-fn mention(statements: &[String], names: &str) -> bool {
+/// Whether a statement has one of these words, which are separated by spaces.
+pub(super) fn mention(statements: &[impl AsRef<str>], names: &str) -> bool {
     let names: Vec<&str> = names.split(' ').collect();
-    let mut words = statements.iter().flat_map(|sql| sql.split(|c: char| !c.is_alphanumeric() && c != '_'));
+    let mut words = statements.iter().flat_map(|sql| sql.as_ref().split(|c: char| !c.is_alphanumeric() && c != '_'));
     // No name is shorter, and most words are.
     words.any(|word| word.len() >= 3 && names.iter().any(|name| name.eq_ignore_ascii_case(word)))
 }

@@ -12,10 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::{OperationRef, Verdict, Violation};
 use engine::sql::types::Value;
 
-use super::compare::{Answer, fits, heading, rows_fit};
+use super::compare::{Answer, fails_on_another_row, fits, heading, rows_fit};
 use super::inputs::may_vary;
 use super::reference::Reference;
-use crate::recorder::{Observation, Recorder, Script};
+use crate::judge::Run;
+use crate::recorder::{Observation, Script};
 use crate::shown::Shown as _;
 use crate::workloads::FinalRead;
 
@@ -32,6 +33,7 @@ struct Case<'a> {
     scripts: &'a [&'a Script],
     references: u64,
     has_clocks: bool,
+    spills: bool,
 }
 
 /// The databases in which some of the scripts of unknown outcome have taken effect.
@@ -49,7 +51,8 @@ struct Passed {
 }
 
 /// Checks the scripts of all clients.
-pub(super) fn check(recorder: &Recorder, final_read: Option<&FinalRead>, has_clocks: bool) -> Verdict {
+pub(super) fn check(run: &Run<'_>) -> Verdict {
+    let Run { recorder, final_read, has_clocks, spills, .. } = *run;
     let mut clients: BTreeMap<u64, Vec<&Script>> = BTreeMap::new();
     for script in &recorder.scripts {
         clients.entry(script.client).or_default().push(script);
@@ -57,7 +60,7 @@ pub(super) fn check(recorder: &Recorder, final_read: Option<&FinalRead>, has_clo
     let mut comparisons = 0;
     let mut known = BTreeSet::new();
     for (client, scripts) in clients {
-        let judge = |references| Case { client, scripts: &scripts, references, has_clocks }.judge(final_read);
+        let judge = |references| Case { client, scripts: &scripts, references, has_clocks, spills }.judge(final_read);
         let mut result = judge(1);
         for references in REFERENCES {
             if matches!(result, Err(Verdict::Fail(_))) && scripts.iter().any(|script| may_vary(&script.statements)) {
@@ -116,7 +119,7 @@ impl Case<'_> {
             let mut first = None;
             worlds.retain_mut(|world| {
                 world.happened.push(place);
-                let Some(evidence) = world.objection(script, answers) else { return true };
+                let Some(evidence) = world.objection(script, answers, self.spills) else { return true };
                 first.get_or_insert(evidence);
                 false
             });
@@ -160,10 +163,13 @@ fn merge(worlds: &mut Vec<World>) {
 
 impl World {
     /// Runs a script. If an answer of the cluster does not fit, returns the evidence.
-    fn objection(&mut self, script: &Script, answers: &[Answer]) -> Option<Vec<String>> {
+    fn objection(&mut self, script: &Script, answers: &[Answer], spills: bool) -> Option<Vec<String>> {
         let all: Vec<Vec<Answer>> = self.references.iter_mut().map(|reference| reference.run(script)).collect();
         let expected = |place: usize| all.iter().map(|answers| &answers[place]).collect::<Vec<_>>();
-        let wrong = (0..answers.len()).find(|&place| !fits(&expected(place), &answers[place]))?;
+        let wrong = (0..answers.len()).find(|&place| {
+            let (sql, expected, found) = (&script.statements[place], expected(place), &answers[place]);
+            !(fits(&expected, found) || spills && fails_on_another_row(sql, &expected, found))
+        })?;
         let mut lines: Vec<String> = script.statements[..=wrong].iter().map(|sql| format!("{sql};")).collect();
         lines.push(format!("  in one process: {}", text(&all[0][wrong])));
         lines.push(format!("  here:           {}", text(&answers[wrong])));

@@ -151,7 +151,7 @@ impl Definition for Sql {
     }
 
     fn judge(&self, run: &Run<'_>) -> Vec<CheckResult> {
-        vec![CheckResult::new("sql", judge::check(run.recorder, run.final_read, run.has_clocks))]
+        vec![CheckResult::new("sql", judge::check(run))]
     }
 }
 
