@@ -16,3 +16,14 @@ fn all_judges_agree() {
     let missing: Vec<_> = tally.missing().into_iter().filter(|kind| !rare.contains(kind)).collect();
     assert!(missing.is_empty(), "never covered: {missing:?}");
 }
+
+#[test]
+fn a_write_that_runs_out_of_steps_changes_nothing_in_the_reopened_database() {
+    let (tally, found, _) =
+        run(&Run { queries: 1, seed: 9701, jobs: 1, most: 1, case: Some(14_094) }, &|_| {}).unwrap();
+    assert!(found.is_empty(), "{}", found[0].mismatch);
+    assert!(
+        tally.judges.contains_key("reopen") && tally.errors.contains_key("57014"),
+        "the seed draws another case now"
+    );
+}

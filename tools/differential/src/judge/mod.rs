@@ -98,6 +98,8 @@ struct Session<'t> {
     planned: Changes,
     /// Whether the current statement has failed in the engine.
     failed: bool,
+    /// The steps whose failure the judge `reopen` must imitate, since they may succeed where nothing limits their work.
+    imitated: Vec<usize>,
     /// The tables and columns that foreign keys refer to. They must stay unique in the twin.
     referenced: Vec<(String, Vec<String>)>,
     /// The last query whose result the cache may have.
@@ -116,10 +118,9 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
         _ => &[],
     });
     let referenced = keys.map(|key| (key.parent.clone(), key.referenced.clone())).collect();
-    let (schema, made, planned, failed, cached) = Default::default();
+    let (schema, made, planned, failed, imitated, cached) = Default::default();
     let mut session =
-        Session { engine, twin, sqlite, schema, made, planned, failed, referenced, cached, tally, step: 0 };
-    let mut aborting = Vec::new();
+        Session { engine, twin, sqlite, schema, made, planned, failed, imitated, referenced, cached, tally, step: 0 };
     for (position, step) in case.steps.iter().enumerate() {
         session.step = position;
         session.failed = false;
@@ -128,8 +129,8 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
             return Ok(Some(mismatch));
         }
         let expected = session.follow(case, position, had_failed);
-        if !had_failed && session.engine.has_failed() {
-            aborting.push(position);
+        if !had_failed && session.engine.has_failed() && matches!(step, Step::Query(_) | Step::Parts(_)) {
+            session.imitated.push(position);
         }
         if matches!(step, Step::Control(_))
             && !session.engine.has_failed()
@@ -147,7 +148,7 @@ pub fn judge(case: &Case, tally: &mut Tally) -> anyhow::Result<Option<Mismatch>>
     let files = session.engine.files();
     *session.tally.judges.entry("spilling").or_default() += files;
     if case.reopen {
-        return reopen::judge(case, &aborting, session);
+        return reopen::judge(case, session);
     }
     Ok(None)
 }

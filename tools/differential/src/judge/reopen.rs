@@ -13,19 +13,19 @@ use crate::ast::{Case, Control, Step};
 use crate::render::{Dialect, script};
 
 /// Runs all writes in a directory, up to the last statement that was judged. Compares the answers of queries in memory,
-/// before the database is closed, and after it was opened again. `aborting` has the steps that made a transaction fail.
-pub(super) fn judge(case: &Case, aborting: &[usize], mut judged: Session<'_>) -> anyhow::Result<Option<Mismatch>> {
+/// before the database is closed, and after it was opened again.
+pub(super) fn judge(case: &Case, mut judged: Session<'_>) -> anyhow::Result<Option<Mismatch>> {
     // What was not committed is not there afterwards.
     let mut steps = case.steps[..=judged.step].to_vec();
     steps.push(Step::Control(Control::Rollback));
     let case = &Case { steps, ..*case };
     judged.engine.run(&parsed("ROLLBACK"), &[]);
     judged.follow(case, case.steps.len() - 1, false);
-    if let Some(mismatch) = judge_on(Engine::BitCask, case, aborting, &mut judged)? {
+    if let Some(mismatch) = judge_on(Engine::BitCask, case, &mut judged)? {
         return Ok(Some(mismatch));
     }
     set_spill_knobs(|knob| knob.least);
-    let found = judge_on(Engine::BTree, case, aborting, &mut judged);
+    let found = judge_on(Engine::BTree, case, &mut judged);
     set_spill_knobs(|knob| knob.default);
     found
 }
@@ -38,12 +38,7 @@ fn set_spill_knobs(value: fn(&Knob) -> usize) {
     }
 }
 
-fn judge_on(
-    engine: Engine,
-    case: &Case,
-    aborting: &[usize],
-    judged: &mut Session<'_>,
-) -> anyhow::Result<Option<Mismatch>> {
+fn judge_on(engine: Engine, case: &Case, judged: &mut Session<'_>) -> anyhow::Result<Option<Mismatch>> {
     let directory = tempfile::tempdir()?;
     let options = DatabaseOptions { sync: false, ..DatabaseOptions::default() };
     let texts = script(case, Dialect::Engine);
@@ -55,12 +50,11 @@ fn judge_on(
     let database = Database::open_any(directory.path(), engine, options)?;
     let mut session = database.session();
     for (position, (step, text)) in case.steps.iter().zip(&texts).enumerate() {
-        // Errors are ignored, since the same statements failed in memory. The rows are compared below.
-        if !matches!(step, Step::Query(_) | Step::Parts(_)) {
-            run(&mut session, &text.sql);
-        } else if aborting.contains(&position) {
-            // The query itself may succeed here, where its steps have no limit.
+        if judged.imitated.contains(&position) {
             run(&mut session, "SELECT 1 / 0");
+        } else if !matches!(step, Step::Query(_) | Step::Parts(_)) {
+            // Errors are ignored, since the same statements failed in memory. The rows are compared below.
+            run(&mut session, &text.sql);
         }
     }
     // Queries from before an ALTER TABLE may fail now, so the tables themselves are compared too.

@@ -26,6 +26,9 @@ impl Session<'_> {
         let before = family.rows(&self.engine);
         let answer = self.engine.run(&statement, &[]);
         self.failed = answer.state().is_some();
+        if answer.state() == Some("57014") {
+            self.imitated.push(self.step);
+        }
         let rows = family.rows(&self.engine);
         let others = family.names.iter().zip(before.iter().zip(&rows)).filter(|(name, _)| **name != write.table);
         let changed = others.filter(|(_, (before, after))| !same(before, after, Rows::Bag)).count();
