@@ -1,7 +1,7 @@
 //! Faults that destroy durable data, and the rule that blocks those which no cluster could survive.
 //!
-//! Only one node is damaged at a time. All members must know the same three or more voters then, and none may be about to leave.
-//! Damage to the log must be such that the node notices it: no protocol survives promises that are forgotten silently.
+//! Only one node is damaged at a time. All members must have stored the same three or more voters then, and none may be
+//! about to leave. Damage to the log must be such that the node notices it: no protocol survives promises that are forgotten silently.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -14,10 +14,12 @@ use server::directory::STORE;
 
 use super::machines::{Machine, World};
 use super::network::elapsed;
+use crate::hardware::disk::SimDisk;
 use crate::orrery::{LOG, Orrery};
 use crate::universe::System as _;
 
 /// A server stores new voters with its next tick, so a turn that begins this much later has stored them.
+/// If its disk has no space for them, it tries again in each turn.
 const STORING_VOTERS: Duration = Duration::from_millis(100);
 
 /// What is known about the data of a machine.
@@ -46,6 +48,23 @@ struct View {
     since: Duration,
     /// The turns after [`STORING_VOTERS`]. The first of them has ended when the second is seen.
     later_turns: u64,
+    /// How many calls the disk had refused for lack of space when the last turn was seen.
+    refused_calls: u64,
+}
+
+impl View {
+    fn is_stored(&self) -> bool {
+        self.later_turns > 1
+    }
+
+    fn note_turn(&mut self, refused_calls: u64) {
+        // The refused call may have been the write of the voters.
+        if !self.is_stored() && refused_calls != self.refused_calls {
+            self.later_turns = 0;
+        }
+        self.refused_calls = refused_calls;
+        self.later_turns += u64::from(elapsed() > self.since + STORING_VOTERS);
+    }
 }
 
 impl Health {
@@ -53,7 +72,12 @@ impl Health {
         self.integrity.get() == Integrity::Intact
     }
 
-    pub fn note_turn(&self, raft: &Raft) {
+    /// A new process needs a tick of its own to store what the last one has not.
+    pub fn note_start(&self) {
+        self.view.borrow_mut().take_if(|view| !view.is_stored());
+    }
+
+    pub fn note_turn(&self, raft: &Raft, disk: &SimDisk) {
         let is_current = raft.term_at(raft.commit_index()) == Some(raft.term());
         if raft.is_recovering() || raft.lacks_state() || !is_current || !raft.are_members_final() {
             self.view.take();
@@ -62,17 +86,15 @@ impl Health {
         if self.integrity.get() == Integrity::Recovering {
             self.integrity.set(Integrity::Intact);
         }
-        let voters = &raft.members().voters;
+        let (voters, refused_calls) = (&raft.members().voters, disk.counters().no_space);
         match &mut *self.view.borrow_mut() {
-            Some(view) if view.voters == *voters => {
-                view.later_turns += u64::from(elapsed() > view.since + STORING_VOTERS);
-            }
-            other => *other = Some(View { voters: voters.clone(), since: elapsed(), later_turns: 0 }),
+            Some(view) if view.voters == *voters => view.note_turn(refused_calls),
+            other => *other = Some(View { voters: voters.clone(), since: elapsed(), later_turns: 0, refused_calls }),
         }
     }
 
     fn has_stored(&self, voters: &BTreeSet<NodeId>) -> bool {
-        self.view.borrow().as_ref().is_some_and(|view| view.voters == *voters && view.later_turns > 1)
+        self.view.borrow().as_ref().is_some_and(|view| view.voters == *voters && view.is_stored())
     }
 
     fn worsen(&self, integrity: Integrity) {

@@ -95,6 +95,7 @@ impl ProcessObserver {
 impl Observer<Files> for ProcessObserver {
     fn opened(&mut self, node: &Node) {
         self.check_loss(node.repaired());
+        self.machine.health.note_start();
         self.is_empty_learner = self.machine.id.get().is_none() && node.is_recovering();
         self.report(|monitor| monitor::opened(monitor, node));
     }
@@ -128,7 +129,7 @@ impl Observer<Files> for ProcessObserver {
         if !self.world.has_collected.get() {
             self.world.has_collected.set(node.machine().store().watermark() > 0);
         }
-        self.machine.health.note_turn(node.raft());
+        self.machine.health.note_turn(node.raft(), &self.machine.disk);
         self.machine.has_open_stage.set(node.machine().store().oldest_staged().is_some());
         let inspected = self.machine.inspection.borrow_mut().continue_on(node, &self.machine.disk);
         self.judge(inspected);
