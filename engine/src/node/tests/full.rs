@@ -231,14 +231,20 @@ fn append(prev_index: u64, commands: Vec<Command>) -> Input {
     Input::Peer(Message::Raft(raft::Envelope { from: 2, to: 1, term: 1, message: raft::Message::Append(append) }))
 }
 
-#[test]
-fn a_full_follower_waits_and_catches_up() {
-    let disk = FaultyDisk::default();
-    node::format(&disk).unwrap();
+/// Node 1 of three, which keeps a reserve and defers the writes that find no space.
+fn start_follower(disk: &FaultyDisk) -> Node<DeferringDisk<FaultyDisk>, BitCask<DeferringDisk<FaultyDisk>>> {
+    node::format(disk).unwrap();
     let deferring = DeferringDisk::new(disk.clone());
     let config = Config { peers: [2, 3].into(), ..config() };
     let mut node = Node::open(config, deferring.clone(), 1, open_store(&deferring)).unwrap();
     node.keep_reserve().unwrap();
+    node
+}
+
+#[test]
+fn a_full_follower_waits_and_catches_up() {
+    let disk = FaultyDisk::default();
+    let mut node = start_follower(&disk);
     for (space, answers) in [(0, false), (0, false), (1 << 30, true)] {
         disk.limit_space(space);
         node.step(Input::Tick).unwrap();
@@ -252,11 +258,7 @@ fn a_full_follower_waits_and_catches_up() {
 #[test]
 fn a_mute_follower_blames_its_disk_however_long_it_has_no_leader() {
     let disk = FaultyDisk::default();
-    node::format(&disk).unwrap();
-    let deferring = DeferringDisk::new(disk.clone());
-    let config = Config { peers: [2, 3].into(), ..config() };
-    let mut node = Node::open(config, deferring.clone(), 1, open_store(&deferring)).unwrap();
-    node.keep_reserve().unwrap();
+    let mut node = start_follower(&disk);
     node.limit_wait_for_leader(100);
     let mut client = Alone { node, connection: 0, requests: 0 };
     let ReplyBody::Connected(connection) = client.ask(Body::Connect) else { panic!("not connected") };
