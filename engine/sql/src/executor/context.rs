@@ -48,6 +48,8 @@ pub struct Context<'a> {
     profile: Option<&'a Profile>,
     pub(super) budget: Budget<'a>,
     memory: Cell<usize>,
+    /// The part of `memory` that cannot spill.
+    pinned_memory: Cell<usize>,
     pub(super) host_memory: MemoryBudget,
     /// See [`Context::take_shared`].
     shared: RefCell<Option<Reservation>>,
@@ -99,6 +101,7 @@ impl<'a> Context<'a> {
             profile: None,
             budget: Budget::new(),
             memory: Cell::new(0),
+            pinned_memory: Cell::new(0),
             host_memory: MemoryBudget::default(),
             shared: RefCell::default(),
             temporary: OnceCell::new(),
@@ -362,6 +365,8 @@ impl<'a> Environment<'a> {
 pub(super) struct Memory<'a> {
     ctx: &'a Context<'a>,
     taken: usize,
+    /// The part of `taken` that cannot spill.
+    pinned: usize,
     reservation: Reservation,
     /// Beyond this many bytes of the statement, an operator spills.
     spill_limit: usize,
@@ -370,7 +375,8 @@ pub(super) struct Memory<'a> {
 impl<'a> Memory<'a> {
     pub fn new(ctx: &'a Context<'a>) -> Self {
         let most = if ctx.spill.is_some() { SPILL_AFTER.get() } else { usize::MAX };
-        Self { ctx, taken: 0, reservation: ctx.host_memory.reservation(), spill_limit: ctx.settings.memory.min(most) }
+        let spill_limit = ctx.settings.memory.min(most);
+        Self { ctx, taken: 0, pinned: 0, reservation: ctx.host_memory.reservation(), spill_limit }
     }
 
     /// Reserves memory, always. Returns whether that is within the limit; if not, the caller must spill and `clear`, or
@@ -397,9 +403,16 @@ impl<'a> Memory<'a> {
     }
 
     /// Reserves memory, or fails: for rows that cannot spill.
+    ///
+    /// With temporary files, all such rows together can always have half of the limit. Otherwise a window would fail above a
+    /// sort that just fits, and succeed above a larger one, which spills.
     pub fn must_take(&mut self, bytes: usize) -> Result<(), Failure> {
         self.reservation.add(bytes)?;
-        if self.take_within(bytes, self.ctx.settings.memory) { Ok(()) } else { Err(self.ctx.out_of_memory()) }
+        self.pinned += bytes;
+        self.ctx.pinned_memory.update(|pinned| pinned + bytes);
+        let limit = self.ctx.settings.memory;
+        let is_guaranteed = self.ctx.spill.is_some() && self.ctx.pinned_memory.get() <= limit / 2;
+        if self.take_within(bytes, limit) || is_guaranteed { Ok(()) } else { Err(self.ctx.out_of_memory()) }
     }
 
     /// Reserves a little bookkeeping per spilled row. Fails only if the bookkeeping alone exceeds the limit, because
@@ -411,7 +424,8 @@ impl<'a> Memory<'a> {
 
     pub fn clear(&mut self) {
         self.ctx.memory.set(self.ctx.memory.get() - self.taken);
-        self.taken = 0;
+        self.ctx.pinned_memory.update(|pinned| pinned - self.pinned);
+        (self.taken, self.pinned) = (0, 0);
         self.reservation.clear();
     }
 }

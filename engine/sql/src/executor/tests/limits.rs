@@ -117,6 +117,23 @@ fn temporary_files_go_when_a_statement_ends() {
     }
 }
 
+#[test]
+fn a_sort_that_just_fits_leaves_half_of_the_memory_to_what_cannot_spill() {
+    let spill = DiskSpill::open(MemDisk::new(), "tmp").unwrap();
+    let collect_sorted = |count: usize| {
+        let function = AggregateFunction::Collect;
+        let calls = vec![AggregateCall { function, args: vec![column(0)], distinct: false, filter: None }];
+        let (input, method) = (sort(many(count as i64)), AggregateMethod::Hash);
+        let node = Node::Aggregate(Box::new(Aggregate { input, groups: Vec::new(), calls, method }));
+        collect(&node, &Context::without_data(&[]).with_settings(TIGHT).with_spill(&spill))
+    };
+    let values_that_fit = TIGHT.memory / size_of::<Value>();
+    for count in (1..values_that_fit / 2).step_by(10) {
+        collect_sorted(count).unwrap_or_else(|error| panic!("{count} rows: {error}"));
+    }
+    assert_eq!(state(collect_sorted(values_that_fit + 1)), SqlState::OUT_OF_MEMORY);
+}
+
 /// Temporary files that keep their names, as in earlier versions.
 struct Named(MemDisk, Cell<u64>);
 
