@@ -58,7 +58,7 @@ impl View {
     }
 
     fn note_turn(&mut self, refused_calls: u64) {
-        // The refused call may have been the write of the voters.
+        // The call that the full disk has refused may have been the write of `node.json`, which holds the voters.
         if !self.is_stored() && refused_calls != self.refused_calls {
             self.later_turns = 0;
         }
@@ -72,7 +72,7 @@ impl Health {
         self.integrity.get() == Integrity::Intact
     }
 
-    /// A new process needs a tick of its own to store what the last one has not.
+    /// Begins the wait again after a restart: voters that are not in `node.json` yet get there only with the next tick.
     pub fn note_start(&self) {
         self.view.borrow_mut().take_if(|view| !view.is_stored());
     }
