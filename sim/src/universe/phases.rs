@@ -197,7 +197,9 @@ impl<S: System> Universe<S> {
         self.clients.has_commit.set(recorder.stats().commits > 0);
         record.clients.borrow_mut().push(recorder);
         self.filled.set(Some(setup.position));
-        self.run_clients(setup, &record.clients).await;
+        if let Err(error) = self.run_clients(setup, &record.clients).await {
+            return self.wrong_answer("trial write", &error);
+        }
         if let Some(finding) = self.violation.take() {
             return Verdict::Safety(finding);
         }

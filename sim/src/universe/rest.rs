@@ -53,9 +53,9 @@ impl<S: System> Universe<S> {
             self.read_oldest(&mut played.record).await?;
         }
         // A client that leaves takes along what it waits for, so the first look comes before that.
-        let mut compared = self
-            .wait_for_gauges(self.scenario.clients.len() as u64 + OWN_CLIENTS + u64::from(self.visitors.count.get()))
-            .await?;
+        let extra_clients = u64::from(self.visitors.count.get()) + u64::from(self.clients.has_trial_client());
+        let mut compared =
+            self.wait_for_gauges(self.scenario.clients.len() as u64 + OWN_CLIENTS + extra_clients).await?;
         compared += self.wait_for_gauges(0).await?;
         played.checks.push(("gauges".into(), compared));
         Ok(())
