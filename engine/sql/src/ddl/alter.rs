@@ -120,9 +120,7 @@ impl Change<'_> {
                 table.extras.is_unlogged = !is_logged;
                 Ok(())
             }
-            Alteration::DropExpression(name) => {
-                table.column_position(name).map(|position| _ = table.extras.generated.remove(&position))
-            }
+            Alteration::DropExpression(name) => drop_expression(table, name),
             Alteration::SetIdentity(name, identity) => {
                 identity_column(table, name).map(|position| table.columns[position].details.identity = Some(*identity))
             }
@@ -437,4 +435,14 @@ pub(super) fn retire(table: &mut Table, position: usize) {
     }
     (column.max_length, column.details) = Default::default();
     column.name = String::new();
+}
+
+/// Turns a generated column into an ordinary one, which keeps its values.
+fn drop_expression(table: &mut Table, name: &str) -> Result<()> {
+    let position = table.column_position(name)?;
+    if table.extras.generated.remove(&position).is_none() {
+        let message = format!("column {name:?} is not a stored generated column");
+        return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+    }
+    Ok(())
 }
