@@ -20,4 +20,11 @@ impl Check {
         self.condition.for_each_column(&mut |column| spares = spares && is_old(column));
         spares
     }
+
+    /// Whether it is a CHECK of the domain of a column that `is_chosen` names.
+    pub fn is_of_domain_of(&self, is_chosen: impl Fn(usize) -> bool) -> bool {
+        let mut reads_chosen = false;
+        self.condition.for_each_column(&mut |column| reads_chosen = reads_chosen || is_chosen(column));
+        reads_chosen && matches!(self.rule, Rule::DomainCheck { .. })
+    }
 }

@@ -173,7 +173,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
     let mut touched: BTreeSet<RowKey> = BTreeSet::new();
     for row in rows {
         let mut rows = [None, Some(row?)];
-        let goes_on = target.triggers.is_none() || writing.before_row(&target.table, &mut rows)?;
+        let goes_on = target.triggers.is_none() || writing.before_row(target, &mut rows)?;
         let (true, [_, Some(row)]) = (goes_on, rows) else { continue };
         let row = writing.check_row(target, Event::Insert, row)?;
         if let Some(conflict) = conflict

@@ -129,7 +129,8 @@ impl Writing<'_> {
     }
 
     /// Lets triggers change the new row. Returns false if one of them skips the write.
-    pub(super) fn before_row(&mut self, table: &Table, rows: &mut Pair) -> Result<bool> {
+    pub(super) fn before_row(&mut self, target: &Target, rows: &mut Pair) -> Result<bool> {
+        let table = &target.table;
         let Some(group) = self.queue.group_of_row(table, rows) else { return Ok(true) };
         // A trigger sees the values as their columns hold them. Generated columns come later.
         for (column, value) in table.columns.iter().zip(rows[1].iter_mut().flatten()) {
@@ -137,6 +138,13 @@ impl Writing<'_> {
                 *value = value.fit(digits)?;
             }
             super::write::fit_length(value, column)?;
+        }
+        // Without such a trigger, it is enough that the write checks the domains.
+        if let [old, Some(new)] = rows
+            && !target.checks.is_empty()
+            && !self.queue.groups[group].due(true, true).is_empty()
+        {
+            self.check_new_domain_values(target, old.as_ref(), new)?;
         }
         self.fire_before(group, true, rows)
     }

@@ -94,13 +94,19 @@ fn constrain<'c>(target: &Target, row: &mut Row, context: &impl Fn() -> executor
             check_key(table, by.column, row)?;
         }
     }
-    if !target.checks.is_empty() {
-        let context = context();
-        for Check { rule, condition, .. } in &target.checks {
-            // As SQL has it, an unknown condition does not violate the constraint.
-            if executor::truth(condition, row, &context)? == Some(false) {
-                return Err(rule.violation().into());
-            }
+    if target.checks.is_empty() { Ok(()) } else { enforce(&target.checks, row, &context()) }
+}
+
+/// Fails at the first of these constraints that a row violates.
+pub(super) fn enforce<'k>(
+    checks: impl IntoIterator<Item = &'k Check>,
+    row: &Row,
+    context: &executor::Context<'_>,
+) -> Result<()> {
+    for Check { rule, condition, .. } in checks {
+        // As SQL has it, an unknown condition does not violate the constraint.
+        if executor::truth(condition, row, context)? == Some(false) {
+            return Err(rule.violation().into());
         }
     }
     Ok(())

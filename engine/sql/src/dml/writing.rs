@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use super::trigger::Queue;
 use super::usage::WriteCounter;
+use super::write::enforce;
 use super::{Change, References, Result, apply, check_row, put_row};
 use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
@@ -225,6 +226,18 @@ impl<'a> Writing<'a> {
         check_row(target, row, || self.environment.context(&*past, &self.params))
     }
 
+    /// Checks the values that a write changes against their domains. NULL passes, because it may stand for a column that COPY
+    /// has left out, and that a trigger is about to fill.
+    pub(super) fn check_new_domain_values(&mut self, target: &Target, old: Option<&Row>, new: &Row) -> Result<()> {
+        let is_new = |column: usize| new[column] != Value::Null && old.is_none_or(|old| old[column] != new[column]);
+        let checks = target.checks.iter().filter(|check| check.is_of_domain_of(is_new));
+        let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
+            return enforce(checks, new, &self.context());
+        };
+        let past = self.txn.past(start);
+        enforce(checks, new, &self.environment.context(&*past, &self.params))
+    }
+
     /// Writes a checked row of a statement without ON CONFLICT. In a [load](mvcc::Claims), its keys take no locks.
     pub(super) fn put_plain(&mut self, table: &Table, row: &Row) -> Result<RowKey> {
         let mark = |txn: &dyn Transaction, is_inserting| {
@@ -253,7 +266,7 @@ impl<'a> Writing<'a> {
     /// Like [`Writing::write`], for a row that was read just now and not at the statement's start.
     pub(super) fn write_present(&mut self, target: &Target, change: Change) -> Result<Option<Change>> {
         let (table, key, mut rows) = (&target.table, change.key, [change.old, change.new]);
-        if !self.before_row(table, &mut rows)? {
+        if !self.before_row(target, &mut rows)? {
             return Ok(None);
         }
         let event = if rows[0].is_some() { Event::Update } else { Event::Insert };
