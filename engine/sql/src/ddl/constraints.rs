@@ -91,9 +91,12 @@ impl Change<'_> {
                 .into());
         }
         let columns = table.indexes[position].columns.iter().map(|by| table.columns[by.column].name.clone()).collect();
+        let comment = table.options_mut(index).comment.take();
         self.remove_index(table, position)?;
         let constraint = if is_primary { Constraint::PrimaryKey(columns) } else { Constraint::Unique(columns) };
-        self.add(table, &ConstraintDef { name: Some(name.into()), constraint, options: Options::default() })
+        self.add(table, &ConstraintDef { name: Some(name.into()), constraint, options: Options::default() })?;
+        table.options_mut(name).comment = comment;
+        Ok(())
     }
 
     pub(super) fn set_deferral(table: &mut Table, name: &str, deferral: Deferral) -> Result<()> {
