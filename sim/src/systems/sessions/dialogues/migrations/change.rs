@@ -135,8 +135,13 @@ impl Change {
                 _ => return None,
             },
             Self::Adopt { index, id, constraint } => {
-                model.objects.remove(index)?;
+                let comment = model.objects.get(index)?.attributes.get(&Attribute::Comment).cloned();
+                let of_index = model.subject(*index);
+                model.objects.remove(index);
                 model.create(*id, constraint)?;
+                // The constraint takes over the comment of the index.
+                let comment = comment.map(|sql| (Attribute::Comment, sql.replace(&of_index, &model.subject(*id))));
+                model.edit(*id).attributes.extend(comment);
             }
             Self::Replace { function, divisor } => {
                 // Nothing checks or computes the stored values again.
