@@ -1,7 +1,7 @@
 //! Runs a transaction on the shared tables, and records its statements.
 
 use checkers::history::Outcome;
-use checkers::tables::{Action, Answer, Isolation, Statement};
+use checkers::tables::{Action, Answer, Body, Isolation, Statement};
 use engine::sql::SqlState;
 use engine::sql::types::Value;
 
@@ -44,6 +44,9 @@ pub(super) async fn perform<C: Client>(session: &mut Session<'_, C>, operation: 
                 Ok(()) => session.finish(body).await,
                 Err(stop) => Err(stop),
             };
+            if let Start::SetTransaction(_) = start {
+                correct_first_snapshots(session.body());
+            }
             // The outcome is open if the client has sent a COMMIT that can take effect.
             let open = session.record().outcome == Outcome::Unknown;
             match result {
@@ -124,6 +127,19 @@ async fn all<C: Client>(
     Ok(())
 }
 
+/// Corrects the snapshots of the statements before the first query that has succeeded. They have the position of BEGIN,
+/// because their answers tell none. But a transaction that begins under READ COMMITTED moves on until SET TRANSACTION.
+fn correct_first_snapshots(body: &mut Body) {
+    let tells_snapshot = |statement: &Statement| matches!(statement.answer, Answer::Rows(_) | Answer::Count(_));
+    let Some(first) = body.statements.iter().position(tells_snapshot) else {
+        // Nobody knows at which snapshot a duplicate was refused. The checker allows for that under this level.
+        body.isolation = Isolation::ReadCommitted;
+        return;
+    };
+    let snapshot = body.statements[first].snapshot;
+    body.statements[..first].iter_mut().for_each(|statement| statement.snapshot = snapshot);
+}
+
 /// Inserts the mark of the transaction, unless it has failed.
 async fn commit<C: Client>(session: &mut Session<'_, C>, mark: i64) -> Result<Finish, Stop> {
     // After an error, everything is refused until the transaction goes back to a savepoint.
@@ -139,4 +155,35 @@ async fn commit<C: Client>(session: &mut Session<'_, C>, mark: i64) -> Result<Fi
         session.record().outcome = Outcome::Unknown;
     }
     Ok(Finish::Commit)
+}
+
+#[cfg(test)]
+mod tests {
+    use checkers::tables::Refusal;
+
+    use super::*;
+
+    /// The level and the snapshots of a serializable transaction with these answers, after the correction.
+    fn corrected(answers: &[(Answer, u64)]) -> (Isolation, Vec<u64>) {
+        let statement = |(answer, snapshot): &(Answer, u64)| Statement {
+            text: String::new(),
+            action: Action::Insert { table: 0, rows: Vec::new() },
+            stamp: 0,
+            sent: 0,
+            snapshot: *snapshot,
+            answer: answer.clone(),
+        };
+        let mut body = Body { isolation: Isolation::Serializable, statements: answers.iter().map(statement).collect() };
+        correct_first_snapshots(&mut body);
+        (body.isolation, body.statements.iter().map(|statement| statement.snapshot).collect())
+    }
+
+    #[test]
+    fn only_a_snapshot_that_no_answer_has_told_is_corrected() {
+        let refused = (Answer::Refused(Refusal::Duplicate), 34);
+        let answers = [refused, (Answer::Done, 34), (Answer::Count(1), 37), (Answer::Count(1), 38)];
+        // The checker must still see that the last statement has moved.
+        assert_eq!(corrected(&answers), (Isolation::Serializable, vec![37, 37, 37, 38]));
+        assert_eq!(corrected(&answers[..2]), (Isolation::ReadCommitted, vec![34, 34]));
+    }
 }
