@@ -1,6 +1,7 @@
 //! Runs a workload against a [`Client`]: the setup, the program of each client, and the final read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::ControlFlow;
 
 use engine::sql::types::Value;
 use engine::sql::{Error, Output, SqlState};
@@ -9,7 +10,7 @@ use super::session::{Ended, Session, is_expected};
 use super::{Definition, Tables, Workload, append, sql};
 use crate::client::{Client, Failure};
 use crate::recorder::Recorder;
-use crate::scenario::{ClientProgram, Scenario};
+use crate::scenario::{ClientProgram, Scenario, Step};
 use crate::shown::Shown as _;
 
 /// How long a client waits after the first failure, in microseconds. The time doubles with each further failure, up to
@@ -129,7 +130,13 @@ pub async fn run_client<C: Client>(
     client: &mut C,
     recorder: &mut Recorder,
 ) {
-    let think = async |client: &mut C, next: NextStep| client.sleep(next.think_us).await;
+    let think = async |client: &mut C, next: NextStep| {
+        if next.is_repetition {
+            return ControlFlow::Break(());
+        }
+        client.sleep(next.think_us).await;
+        ControlFlow::Continue(())
+    };
     run_paced_client(scenario, program, setup, client, recorder, think).await;
 }
 
@@ -145,35 +152,52 @@ pub struct NextStep {
     pub has_committed: bool,
     /// The pause that the program has before the step.
     pub think_us: u64,
+    /// Whether the program has ended, and this is one of its steps that did not succeed.
+    pub is_repetition: bool,
 }
 
-/// Like [`run_client`], but `think` decides when each step begins.
+/// Like [`run_client`], but `think` decides when each step begins, or stops the client. After the program, `think` is
+/// offered the steps that did not succeed, each one once more.
 pub async fn run_paced_client<C: Client>(
     scenario: &Scenario,
     program: &ClientProgram,
     setup: Setup,
     client: &mut C,
     recorder: &mut Recorder,
-    think: impl AsyncFn(&mut C, NextStep),
+    think: impl AsyncFn(&mut C, NextStep) -> ControlFlow<()>,
 ) {
     let mut session = Session::new(client, recorder, setup.position);
     let (mut succeeded, mut has_committed) = (0, false);
-    for (number, step) in program.steps.iter().enumerate() {
-        think(session.client, NextStep { number, succeeded, has_committed, think_us: step.think_us }).await;
-        session.begin_step();
-        // Each attempt is a new operation with new values, so that no value is written twice.
-        for attempt in 0..=scenario.conflict_retries {
-            let ended = scenario.workload.perform(&mut session, &step.operation, setup.position).await;
-            if ended == Ended::Ok {
-                succeeded += 1;
-                has_committed = has_committed || session.has_committed();
-            }
-            if ended != Ended::Conflict {
-                break;
-            }
-            session.client.sleep(backoff_us(attempt)).await;
+    let mut due = VecDeque::from_iter(&program.steps);
+    for number in 0.. {
+        let Some(step) = due.pop_front() else { return };
+        let is_repetition = number >= program.steps.len();
+        let next = NextStep { number, succeeded, has_committed, think_us: step.think_us, is_repetition };
+        if think(session.client, next).await.is_break() {
+            return;
+        }
+        if !is_repetition {
+            session.begin_step();
+        }
+        if take_step(scenario, step, setup, &mut session).await == Ended::Ok {
+            succeeded += 1;
+            has_committed = has_committed || session.has_committed();
+        } else if !is_repetition {
+            due.push_back(step);
         }
     }
+}
+
+/// Runs the operation of a step, and again after each conflict as often as the scenario allows.
+async fn take_step<C: Client>(scenario: &Scenario, step: &Step, setup: Setup, session: &mut Session<'_, C>) -> Ended {
+    // Each attempt is a new operation with new values, so that no value is written twice.
+    for attempt in 0..=scenario.conflict_retries {
+        match scenario.workload.perform(session, &step.operation, setup.position).await {
+            Ended::Conflict => session.client.sleep(backoff_us(attempt)).await,
+            ended => return ended,
+        }
+    }
+    Ended::Conflict
 }
 
 /// Writes something, to see whether the cluster makes progress again, and then reads all tables in one transaction.

@@ -6,11 +6,14 @@
 //! - A client whose operations nearly all fail keeps the last quarter of them for the overtime.
 //! - If no client has committed so far, those operations wait until the cluster has accepted a trial write. A fault can have
 //!   effects long after its end: a node whose clock has jumped back by 13 seconds gets no tick for 13 seconds.
+//! - A client that ends its program while no client has committed repeats the operations that did not succeed, until one commits.
+//!   The few writes that it has kept may all have timed out.
 //! - Each timeout doubles a client's next one. A large commit can take longer than the drawn timeout even without faults, and
 //!   would otherwise be abandoned and begun again for ever.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::pin::pin;
 use std::rc::Rc;
 
@@ -132,10 +135,13 @@ impl<S: System> Universe<S> {
         self.found.notify();
     }
 
-    /// Waits until a client with a program of so many `steps` may take the next one.
-    async fn think(&self, client: &mut S::Client, next: NextStep, steps: usize) {
+    /// Waits until a client with a program of so many `steps` may take the next one. Stops it if it need not repeat any.
+    async fn think(&self, client: &mut S::Client, next: NextStep, steps: usize) -> ControlFlow<()> {
         let Clients { waiting, has_commit, trial_write, .. } = &self.clients;
         has_commit.set(has_commit.get() || next.has_committed);
+        if next.is_repetition && (has_commit.get() || steps < LEAST_STEPS) {
+            return ControlFlow::Break(());
+        }
         let is_starved = next.succeeded * FEW_SUCCESSES < next.number || !has_commit.get();
         let is_too_early = || !self.have_faults_ended() || trial_write.get() == TrialWrite::Pending;
         if is_starved && steps >= LEAST_STEPS && next.number == steps - steps / 4 && is_too_early() {
@@ -147,6 +153,7 @@ impl<S: System> Universe<S> {
         }
         let longest_us = if self.have_faults_ended() { OVERTIME_PAUSE_US } else { u64::MAX };
         client.sleep(next.think_us.min(longest_us)).await;
+        ControlFlow::Continue(())
     }
 
     /// How long a client waits for the answer to a statement before it tries another node.
