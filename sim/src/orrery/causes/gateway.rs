@@ -259,7 +259,7 @@ impl Gateway {
 
     fn lose_link(&mut self, link: u64, term: Option<Term>, node: &Node, cluster: &mut Cluster) -> Result<(), Breach> {
         let has_new_leader = term.is_some_and(|term| term < node.raft().term());
-        if !has_new_leader && !cluster.locks.expired_links.contains(&link) {
+        if !has_new_leader && !cluster.locks.expired_links.contains_key(&link) {
             let message =
                 "the node gives up the locks of its sessions, though their leader still keeps them".to_owned();
             return Err(Breach { anomaly: "lost-locks", client: None, message });
@@ -351,10 +351,16 @@ impl Gateway {
 
 /// A statement that has got locks may go on only when its replica has the commits of the earlier holders.
 fn check_resumption(client: ClientId, statement: &Statement, node: &Node, cluster: &Cluster) -> Result<(), Breach> {
-    let grant = cluster.locks.since(statement.lock_steps, client).rev().find_map(|(owner, step)| match step {
-        Step::Granted(index) if statement.lock_wait.is_some() && node.sessions_of(owner.link).is_some() => Some(*index),
+    let grants = cluster.locks.since(statement.lock_steps, client).filter_map(|(owner, step)| match *step {
+        Step::Granted { index, instance } if statement.lock_wait.is_some() => {
+            node.sessions_of(owner.link).map(|_| (instance, index))
+        }
         _ => None,
     });
+    // The last grant of each instance of the link. The gateway listens only to the instance that it has heard first.
+    let mut last_grants = BTreeMap::new();
+    last_grants.extend(grants);
+    let grant = last_grants.into_values().min();
     let applied = node.machine().applied();
     match grant {
         Some(index) if index > applied => {

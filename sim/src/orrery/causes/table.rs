@@ -26,7 +26,8 @@ const SILENT_PERIODS: u64 = 3;
 pub struct LockRecord {
     /// The requests and answers, in order. A gateway remembers the length, to look at what came later.
     pub steps: Vec<(Owner, Step)>,
-    pub expired_links: BTreeSet<u64>,
+    /// By link: how often it has expired. A late copy of its first message opens it again at the leader, as a new *instance*.
+    pub expired_links: BTreeMap<u64, u64>,
     /// The commits of sessions that had locks.
     pub needs_locks: BTreeSet<Arc<[u8]>>,
     /// The commands that a leader has put into its log for a holder of locks.
@@ -35,8 +36,12 @@ pub struct LockRecord {
 
 pub enum Step {
     Asked(Vec<Lock>),
-    /// With the index that the gateway must apply first.
-    Granted(Index),
+    Granted {
+        /// The index that the gateway must apply first.
+        index: Index,
+        /// How often the link had expired before.
+        instance: u64,
+    },
     Refused,
     Deadlock,
 }
@@ -193,7 +198,7 @@ impl Table {
             Answer::Granted(_) => {
                 self.check_grant(owner, &wanted, index)?;
                 self.keep(owner, wanted.keep, wanted.locks, None);
-                Step::Granted(index)
+                Step::Granted { index, instance: record.expired_links.get(&owner.link).copied().unwrap_or(0) }
             }
             Answer::Busy(_) if self.has_expired || self.holding(owner, wanted.at_once.iter()).next().is_some() => {
                 Step::Refused
@@ -252,7 +257,7 @@ impl Table {
 
     fn expire(&mut self, link: u64, record: &mut LockRecord) -> Result<(), Breach> {
         self.has_expired = true;
-        record.expired_links.insert(link);
+        *record.expired_links.entry(link).or_default() += 1;
         let silence = self.heard.remove(&link).map_or(u64::MAX, |heard| self.ticks - heard);
         let limit = SILENT_PERIODS * self.resend_ticks;
         if silence < limit {
