@@ -24,8 +24,13 @@ pub fn with_reserve(disk: &impl Disk, write: impl Fn() -> Result<(), disk::Error
 /// Waits until a node can note its start. That takes time only if even its reserve is gone.
 pub async fn wait_for_room(disk: &impl Disk, runtime: &dyn Runtime) -> Result<(), engine::node::Error> {
     let is_full = || -> Result<bool, disk::Error> {
-        Ok(disk.free_space()?.is_some_and(|free| free < DESCRIPTION_SPACE)
-            && !Reserve::open(disk.clone())?.release()?)
+        // One file of the reserve may free nothing, because a power loss can leave it empty.
+        while disk.free_space()?.is_some_and(|free| free < DESCRIPTION_SPACE) {
+            if !Reserve::open(disk.clone())?.release()? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     };
     if is_full()? {
         tracing::error!("the disk is full, and the node has no reserve left: it starts as soon as you free some space");
