@@ -74,6 +74,8 @@ struct Node {
     ballot: Ballot,
     /// Up to here, the log has not changed in the present step.
     unchanged: u64,
+    /// The configuration that the node has appended as the leader, until that entry is reported.
+    unpersisted_voters: Option<Voters>,
 }
 
 impl Node {
@@ -402,6 +404,7 @@ impl Monitor {
         state.applied = None;
         state.reign = None;
         state.written = None;
+        state.unpersisted_voters = None;
         state.ballot = Ballot::default();
         // A lost entry explains more than a mismatch with other logs, so it is reported first.
         let extended = self.extend(node, log);

@@ -14,6 +14,12 @@ impl Monitor {
         self.configurations.insert((index, term), voters);
     }
 
+    /// Records the configuration that `node` has appended as the leader and not persisted yet, or that there is none. It counts
+    /// at once, although it reaches the monitor's copy of the log only later, for example when a full disk has space again.
+    pub fn unpersisted_configuration(&mut self, node: usize, voters: Option<Voters>) {
+        self.nodes[node].unpersisted_voters = voters;
+    }
+
     /// The configurations in the log of `node` with their indexes, the latest first.
     fn configurations_of(&self, node: usize) -> impl Iterator<Item = (u64, &Voters)> {
         let holds = move |&(index, term): &(u64, u64)| {
@@ -37,6 +43,9 @@ impl Monitor {
     ) -> Option<String> {
         let has_majority =
             |set: &BTreeSet<usize>| 2 * set.iter().filter(|&&id| id == node || agrees(id)).count() > set.len();
+        if self.nodes[node].unpersisted_voters.as_ref().is_some_and(|voters| voters.iter().all(has_majority)) {
+            return None;
+        }
         for (index, voters) in self.configurations_of(node) {
             if voters.iter().all(has_majority) {
                 return None;
@@ -106,6 +115,18 @@ mod tests {
         wins_with(2).unwrap();
         rejected(wins_with(1), "leader-without-quorum");
         rejected(joint().counts_voters(0, &vec![[2].into()]), "stale-members");
+    }
+
+    #[test]
+    fn a_configuration_counts_before_it_is_persisted() {
+        let lacks_quorum = |unpersisted| {
+            let mut monitor = joint();
+            monitor.unpersisted_configuration(0, unpersisted);
+            monitor.missing_quorum(0, 1, 1, |_| false).is_some()
+        };
+        assert!(lacks_quorum(None));
+        assert!(lacks_quorum(Some(vec![[0, 2].into()])));
+        assert!(!lacks_quorum(Some(vec![[0].into()])));
     }
 
     #[test]

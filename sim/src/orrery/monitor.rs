@@ -1,7 +1,7 @@
 //! Reports the turns of a node to the monitor of Raft's safety, in the order that the monitor asks for.
 
 use checkers::Violation;
-use checkers::raft::{HardState, Monitor};
+use checkers::raft::{HardState, Monitor, Voters};
 use engine::disk::Disk;
 use engine::node::protocol::Message;
 use engine::node::{Decided, Node, Ready, Repair};
@@ -71,6 +71,7 @@ pub fn after_sync<D: Disk, S: Storage>(
     if let Some((first, last)) = ready.persisted {
         report_entries(monitor, raft, first, last)?;
     }
+    monitor.unpersisted_configuration(id, unpersisted_voters(raft));
     // A term or a vote that waits for space was told to nobody, and a crash may undo it.
     if !node.is_mute() || raft.unpersisted().is_none_or(|unpersisted| unpersisted.hard_state.is_none()) {
         report_role(monitor, raft)?;
@@ -91,6 +92,15 @@ pub fn after_sync<D: Disk, S: Storage>(
 
 fn base(raft: &Raft) -> (u64, u64) {
     (raft.base_index(), raft.term_at(raft.base_index()).expect("the base has a term"))
+}
+
+/// The voters of a leader, if they are in an entry that it has not persisted.
+fn unpersisted_voters(raft: &Raft) -> Option<Voters> {
+    let entries = raft.unpersisted().filter(|_| raft.role() == Role::Leader)?.entries;
+    entries.iter().rev().find_map(|entry| match &entry.payload {
+        Payload::Members(members) => Some(voters(members)),
+        _ => None,
+    })
 }
 
 fn report_entries(monitor: &mut Monitor, raft: &Raft, first: u64, last: u64) -> Result<(), Violation> {
