@@ -24,8 +24,8 @@ knob! {
     pub(super) CHUNK = "raft.recovery_chunk", 256 * 1024, at least HEADER
 }
 
-fn chunk() -> u64 {
-    CHUNK.get() as u64
+fn chunk(file_length: u64) -> u64 {
+    disk::recovery_chunk(CHUNK.get(), file_length)
 }
 
 /// The contents of a log file.
@@ -80,7 +80,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str, closed: &[(Salt, u64)]) -> 
     });
     while synced < end {
         probe!("the tail of the log was written again before the first sync");
-        let bytes = reader.bytes(synced, chunk().min(end - synced))?;
+        let bytes = reader.bytes(synced, chunk(reader.length).min(end - synced))?;
         file.write_at(bytes, synced)?;
         tail.take(bytes);
         synced += bytes.len() as u64;
@@ -88,7 +88,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str, closed: &[(Salt, u64)]) -> 
     tail.finish(path)?;
     if end < reader.length {
         probe!("torn record at the tail of the log");
-        disk::cut_torn_tail(file, end, chunk())?;
+        disk::cut_torn_tail(file, end, chunk(reader.length))?;
     }
     file.sync()?;
     Ok(Recovery { recovered, end, plain_size, salt })
@@ -168,7 +168,7 @@ impl<'a, F: File> Reader<'a, F> {
         let end = position + length;
         assert!(end <= self.length, "reads stay inside the file");
         if position < self.start || end > self.start + self.buffer.len() as u64 {
-            self.buffer.resize(length.max(chunk()).min(self.length - position) as usize, 0);
+            self.buffer.resize(length.max(chunk(self.length)).min(self.length - position) as usize, 0);
             self.start = position;
             disk::read_steadily(self.file, &mut self.buffer, position).map_err(Error::from_read)?;
         }
@@ -199,7 +199,7 @@ impl<'a, F: File> Reader<'a, F> {
         let (mut position, salt, length) = (bad, self.salt, self.length);
         while position + HEADER as u64 <= self.length {
             // The overlap comes on top of a chunk. Otherwise a small chunk would advance by single bytes.
-            let bytes = self.bytes(position, (chunk() + HEADER as u64 - 1).min(self.length - position))?;
+            let bytes = self.bytes(position, (chunk(self.length) + HEADER as u64 - 1).min(self.length - position))?;
             let starts = bytes.len() - HEADER + 1;
             for offset in (0..starts).filter(|&offset| bytes[offset] == record::FIRST_BYTE) {
                 let at = position + offset as u64;

@@ -40,7 +40,7 @@ pub use quota::{FileQuota, Permit};
 #[doc(hidden)]
 pub use reserve::Reserve;
 #[doc(hidden)]
-pub use tail::{Content, TailCheck, cut_torn_tail, places_of_header, write_zeros};
+pub use tail::{Content, TailCheck, cut_torn_tail, places_of_header, recovery_chunk, write_zeros};
 pub use writing::{Extent, Writing};
 
 /// A handle to a file system. Clones are cheap, and share the file system.

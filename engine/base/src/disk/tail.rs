@@ -13,6 +13,16 @@ use super::{Error, ErrorKind, File};
 const SECTOR: u64 = 512;
 /// How many places are tried for a header. Without a limit, a tail of old blocks would take quadratic time.
 const PLACES: u64 = 64;
+/// Chunks below [`SMALL_CHUNK`] bytes do not divide a file into more parts than this.
+const SMALL_CHUNKS: u64 = 512;
+const SMALL_CHUNK: u64 = 4096;
+
+/// How many bytes recovery reads or writes at once in a file of this length, if a knob asks for `wanted` bytes.
+///
+/// A tiny chunk grows with the file, because each operation can stall: in chunks of 16 bytes, a tail of 100 kB takes 6,250 writes.
+pub fn recovery_chunk(wanted: usize, file_length: u64) -> u64 {
+    (file_length / SMALL_CHUNKS).min(SMALL_CHUNK).max(wanted as u64)
+}
 
 /// The positions for which a header may have been written that was found at `found`, and calls `synced` bytes durable.
 ///
@@ -94,7 +104,13 @@ impl<D: Fn(&[u8], u64) -> Option<Content>> TailCheck<D> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Content, TailCheck};
+    use super::{Content, TailCheck, recovery_chunk};
+
+    #[test]
+    fn only_a_tiny_chunk_grows_with_the_file() {
+        assert_eq!([0, 8192, 102_400, u64::MAX].map(|length| recovery_chunk(16, length)), [16, 16, 200, 4096]);
+        assert_eq!(recovery_chunk(1 << 20, u64::MAX), 1 << 20);
+    }
 
     /// A record whose header has its position, and the length and the checksum of its content.
     fn record(position: u8, content: &[u8]) -> Vec<u8> {

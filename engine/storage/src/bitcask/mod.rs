@@ -167,7 +167,7 @@ impl<D: Disk> BitCask<D> {
         if end < len {
             probe!("torn record at the tail of the store");
             tracing::info!(target: "engine::storage::bitcask", path = paths.data, end, cut = len - end, "cut the torn tail");
-            disk::cut_torn_tail(&file, end, recovery::chunk())?;
+            disk::cut_torn_tail(&file, end, recovery::chunk(len))?;
         }
         // Before the store is used: its user may rely on everything that was found.
         file.sync()?;

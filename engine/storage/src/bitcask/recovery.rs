@@ -24,8 +24,8 @@ knob! {
     CHUNK = "bitcask.recovery_chunk", 1 << 20, at least 16
 }
 
-pub(super) fn chunk() -> u64 {
-    CHUNK.get() as u64
+pub(super) fn chunk(file_length: u64) -> u64 {
+    disk::recovery_chunk(CHUNK.get(), file_length)
 }
 
 /// The contents of a data file.
@@ -79,7 +79,7 @@ pub(super) fn recover<F: File>(file: &F, path: &str) -> Result<Recovered, Error>
         Some(disk::Content { length: header.length as usize, crc: header.content_crc })
     });
     while synced < at {
-        let bytes = reader.bytes(synced, chunk().min(at - synced))?.expect("read before");
+        let bytes = reader.bytes(synced, chunk(len).min(at - synced))?.expect("read before");
         file.write_at(bytes, synced)?;
         tail.take(bytes);
         synced += bytes.len() as u64;
@@ -122,7 +122,7 @@ impl<F: File> Reader<'_, F> {
             // Clear it first: after a failed read, the buffer must not pass for what the file holds.
             self.buffer.clear();
             let mut buffer = std::mem::take(&mut self.buffer);
-            buffer.resize(count.max(chunk()).min(self.len - at) as usize, 0);
+            buffer.resize(count.max(chunk(self.len)).min(self.len - at) as usize, 0);
             disk::read_steadily(self.file, &mut buffer, at).map_err(Error::from_read)?;
             (self.buffer, self.start) = (buffer, at);
         }
