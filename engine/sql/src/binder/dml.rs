@@ -123,9 +123,10 @@ impl Binder<'_> {
         })
     }
 
-    /// The bound DEFAULT of a column; NULL if it has none.
+    /// The bound DEFAULT of a column; NULL if it has none. A generated column does not inherit the default of its domain.
     pub fn default_of(&self, table: &Table, column: usize) -> Result<Expr> {
         match &table.columns[column].default {
+            None if table.extras.generated.contains_key(&column) => Ok(Expr::Constant(crate::types::Value::Null)),
             None => {
                 match self.domains(&table.columns[column])?.iter().find(|domain| domain.columns[0].default.is_some()) {
                     Some(domain) => self.default_of(domain, 0),
