@@ -27,3 +27,12 @@ fn a_write_that_runs_out_of_steps_changes_nothing_in_the_reopened_database() {
         "the seed draws another case now"
     );
 }
+
+/// PostgreSQL 15 and SQLite 3.40 accept this case's ON CONFLICT DO UPDATE, as the engine does.
+#[test]
+fn an_upsert_may_keep_a_key_that_its_own_row_refers_to() {
+    let (tally, found, _) =
+        run(&Run { queries: 1, seed: 10_002, jobs: 1, most: 1, case: Some(4_720) }, &|_| {}).unwrap();
+    assert!(found.is_empty(), "{}", found[0].mismatch);
+    assert!(tally.excused.contains_key("a key of its own"), "the seed draws another case now");
+}

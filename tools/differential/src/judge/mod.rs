@@ -25,8 +25,8 @@
 //! - *another violation*: the statement violates two constraints, and each database reports another one.
 //! - *transient duplicate*: SQLite checks uniqueness after each row of an UPDATE, the engine after the whole statement.
 //! - *RESTRICT at once*: SQLite checks RESTRICT during the statement, the engine at its end.
-//! - *a key of its own*: SQLite (3.54) rejects an UPDATE that leaves a row's key unchanged, if the row itself and
-//!   others refer to that key. The judge *references* still finds real violations.
+//! - *a key of its own*: SQLite (3.54) rejects an UPDATE or ON CONFLICT DO UPDATE that leaves a row's key unchanged, if
+//!   the row itself and others refer to that key. The judge *references* still finds real violations.
 //! - *an orphan in SQLite*: SQLite accepts an UPDATE of rows that refer to each other, and its own `foreign_key_check` then
 //!   finds the violation that the engine has refused.
 //! - *gone already*: SQLite's count omits rows that a cascade removed before the DELETE reached them.

@@ -4,7 +4,7 @@ use super::answer::{Answer, Rows, compare_rows, same};
 use super::engine::{Engine, How, Parsed, USUAL, parsed};
 use super::sqlite::TableRows;
 use super::{Judged, Session};
-use crate::ast::{Expr, ForeignKey, From, Part, Select, Step, Table, Walk, Write, WriteKind, family};
+use crate::ast::{Conflict, Expr, ForeignKey, From, Part, Select, Step, Table, Walk, Write, WriteKind, family};
 use crate::render::{Dialect, Renderer};
 
 impl Session<'_> {
@@ -226,11 +226,12 @@ impl Session<'_> {
         }
         let judge = "writes: SQLite";
         let update = matches!(write.kind, WriteKind::Update { .. });
+        let upsert = matches!(write.kind, WriteKind::Insert { conflict: Some(Conflict { update: Some(_), .. }), .. });
         let excuse = match (answer.state(), found.state()) {
             (None, Some("23505")) if update => Some("transient duplicate"),
             // The judge of references has already checked that no row violates a foreign key.
             (None, Some("23503")) if family.restricts => Some("RESTRICT at once"),
-            (None, Some("23503")) if update && family.refers_to_itself => Some("a key of its own"),
+            (None, Some("23503")) if (update || upsert) && family.refers_to_itself => Some("a key of its own"),
             (Some("23503"), None) if sqlite.has_orphans() => Some("an orphan in SQLite"),
             (Some("21000"), _) if found.state().is_none() || found.is_class("23") => Some("a row twice"),
             _ => None,
