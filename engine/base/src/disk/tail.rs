@@ -38,11 +38,23 @@ pub fn places_of_header(found: u64, synced: u64, file_length: u64) -> impl Itera
 /// A cut alone is not enough. If a failed sync drops it, the next recovery sees a short file, while the device still has the
 /// tail. A whole record in that tail comes back after a power loss, if new records end just where it begins. So the tail
 /// first becomes durable zeros. If those are dropped, the file is still long, and the next recovery writes them again.
+///
+/// Zeros can also complete the torn record, if the sector that it has lost was to hold zeros. A power loss may then keep
+/// that sector and the old header, although a start on a full disk has already run without the record. So the first byte
+/// of the tail, which no record has as zero, is erased durably before all others.
 pub fn cut_torn_tail(file: &impl File, end: u64, chunk: u64) -> Result<(), Error> {
-    match write_zeros(file, end..file.len()?, chunk) {
-        // Holes and copy-on-write make an overwrite need space. The log must open on a full disk too.
-        Ok(()) | Err(Error { kind: ErrorKind::NoSpace, .. }) => file.sync()?,
-        Err(error) => return Err(error),
+    let length = file.len()?;
+    assert!(end < length, "a torn tail has at least one byte");
+    for range in [end..end + 1, end + 1..length] {
+        match write_zeros(file, range, chunk) {
+            Ok(()) => file.sync()?,
+            // Holes and copy-on-write make an overwrite need space. The log must open on a full disk too.
+            Err(Error { kind: ErrorKind::NoSpace, .. }) => {
+                file.sync()?;
+                break;
+            }
+            Err(error) => return Err(error),
+        }
     }
     file.set_len(end)
 }

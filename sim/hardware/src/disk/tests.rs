@@ -436,7 +436,7 @@ fn a_tail_that_recovery_has_cut_stays_away_after_any_failed_sync() {
         }
         file.sync()
     };
-    for after in 0..2 {
+    for after in 0..3 {
         let disk = disk(DiskOptions::default(), 1);
         durable_file(&disk, "log", &[7; 2_000]);
         disk.aim(AimedFault { effect: Effect::DroppedPages, kind: Kind::Sync, after });
@@ -449,5 +449,22 @@ fn a_tail_that_recovery_has_cut_stays_away_after_any_failed_sync() {
         let bytes = read_all(&disk, "log");
         assert_eq!(bytes[..100], [7; 100]);
         assert!(bytes[100..].iter().all(|&byte| byte == 0), "the tail is back after sync {after} has failed");
+    }
+}
+
+#[test]
+fn the_zeros_of_a_recovery_never_complete_a_torn_record() {
+    // The record begins at byte 100. Its second sector was to hold zeros, and holds noise.
+    let whole = [&[7; 200][..], &[0; 1_300]].concat();
+    let mut torn = whole.clone();
+    torn[512..1_024].fill(9);
+    for (seed, after) in (0..40).flat_map(|seed| [(seed, 0), (seed, 1)]) {
+        let disk = disk(DiskOptions { keep_unsynced_ppm: 500_000, tear: true, ..DiskOptions::default() }, seed);
+        durable_file(&disk, "log", &torn);
+        disk.aim(AimedFault { effect: Effect::PowerLoss, kind: Kind::Sync, after });
+        let cut = engine_base::disk::cut_torn_tail(&disk.open("log").expect("open"), 100, 4_096);
+        assert_eq!(kind(cut), ErrorKind::PowerLoss);
+        disk.restart();
+        assert_ne!(read_all(&disk, "log"), whole, "seed {seed}, power loss at sync {after}");
     }
 }
