@@ -64,7 +64,7 @@ fn episode(source: &Source, overrides: &Overrides, count: usize, is_first: bool)
 
     let operations = workload::draw(random, count, keys.into());
     let random = &mut source.stream("faults", 0);
-    plan.lives = Faults::new(&classes, overrides).lives(random, operations, is_first);
+    plan.lives = Faults::new(&classes, overrides, &plan).lives(random, operations, is_first);
     let (kind, drive) = (kind(source), plan.drive);
     let random = &mut source.stream("configurations", 0);
     plan.options.configurations = Configurations::of(&mut plan, repeat_with(|| engine(random, kind, &drive)).take(3));

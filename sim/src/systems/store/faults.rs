@@ -7,8 +7,9 @@ use sim_core::machine::{Class, Fault, Life, scaled};
 use sim_hardware::disk::{AimedFault, Effect, Kind};
 use sim_hardware::faults::FaultName;
 
+use super::operation::{Value, Write};
 use super::swarm::choose;
-use super::{Operation, damage};
+use super::{Operation, Scenario, damage};
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::alone::Overrides;
 
@@ -18,10 +19,13 @@ pub(super) struct Faults<'a> {
     /// Those that mostly end a process.
     fatal: Vec<(Effect, Kind)>,
     transient: Vec<(Effect, Kind)>,
+    sector: u16,
+    /// Whether a start can go on while its writes wait for space, and a sector that was never written can read as noise.
+    hides_zeros: bool,
 }
 
 impl<'a> Faults<'a> {
-    pub fn new(classes: &'a [Class], overrides: &Overrides) -> Self {
+    pub fn new(classes: &'a [Class], overrides: &Overrides, plan: &Scenario) -> Self {
         let (mut fatal, mut transient) = (Vec::new(), Vec::new());
         let at_changes = |effect| [Kind::Sync, Kind::Sync, Kind::Write, Kind::Name].map(|kind| (effect, kind));
         for class in classes {
@@ -48,7 +52,9 @@ impl<'a> Faults<'a> {
                 _ => {}
             }
         }
-        Self { classes, fatal, transient }
+        let shows_noise = plan.options.engine.encrypted || plan.drive.old_blocks_ppm > 0;
+        let (sector, hides_zeros) = (plan.drive.device.sector as u16, plan.options.defers_writes && shows_noise);
+        Self { classes, fatal, transient, sector, hides_zeros }
     }
 
     /// With `begins_calmly`, the first life has faults only at its end, so that the run has something to lose.
@@ -76,6 +82,10 @@ impl<'a> Faults<'a> {
                 lives.push(self.life(random, Vec::new()));
             }
             lives.extend(self.retry_after_failed_recovery(random, &share).into_iter().flatten());
+            // About one series in 40 leaves the sectors that would complete its batch.
+            for _ in 0..4 {
+                lives.extend(self.interrupted_recoveries(random, &share).into_iter().flatten());
+            }
             lives.push(self.life(random, share));
         }
         lives
@@ -101,6 +111,27 @@ impl<'a> Faults<'a> {
             Life { faults: vec![Fault::Aimed(fault)], operations: Vec::new() },
             Life { faults: vec![Fault::PowerLoss], operations: vec![first] },
         ])
+    }
+
+    /// A power loss tears a batch of zeros, and a start without space goes on without that batch. Then the power fails at each
+    /// sync of the recovery in turn. Recovery writes zeros too, and the batch must not come back.
+    fn interrupted_recoveries(&self, random: &mut impl Draw, operations: &[Operation]) -> Option<Vec<Life<Operation>>> {
+        let needed = [(Effect::PowerLoss, Kind::Sync), (Effect::NoSpace, Kind::Write)];
+        if !self.hides_zeros || !needed.iter().all(|fault| self.fatal.contains(fault)) {
+            return None;
+        }
+        let key = operations.iter().flat_map(Operation::writes).next()?.key;
+        let zeros = Value::zeros(3 * self.sector + below(random, 2 * u64::from(self.sector)) as u16);
+        let batch = Operation::Apply(vec![Write { key, value: Some(zeros) }]);
+        let aimed = |effect, kind, after| Fault::Aimed(AimedFault { effect, kind, after });
+        let start = |faults| Life { faults, operations: Vec::new() };
+        let mut lives = vec![
+            Life { faults: vec![Fault::PowerLoss], operations: vec![batch] },
+            start(vec![aimed(Effect::NoSpace, Kind::Write, 0), Fault::PowerLoss]),
+        ];
+        // The first two syncs of a start are those of directories.
+        lives.extend((2..8).map(|after| start(vec![aimed(Effect::PowerLoss, Kind::Sync, after)])));
+        Some(lives)
     }
 
     /// A life that works, and the starts that meet a series of damage to its files.
