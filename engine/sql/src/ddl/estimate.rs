@@ -46,14 +46,15 @@ impl Estimates {
 
 impl Change<'_> {
     /// As in PostgreSQL, temporary tables are left to their sessions.
-    pub(super) fn estimate(&self, prefixes: &[Vec<u8>]) -> Result<Output> {
+    pub(super) fn estimate(&mut self, prefixes: &[Vec<u8>]) -> Result<Output> {
         let (mut rows, mut ids) = (Vec::new(), BTreeSet::new());
         for (name, object) in self.catalog().objects(Read::Data)? {
             let Object::Table(table) = object else { continue };
             ids.insert(table.id);
             let start = table.prefix(None);
             if prefixes.iter().any(|prefix| start.starts_with(prefix)) && !name.schema.starts_with(TEMPORARY) {
-                rows.push(estimates::storing(&*self.txn, &table, self.statistics(&table)?)?);
+                let statistics = self.statistics(&table)?;
+                rows.push(estimates::storing(&*self.txn, &table, statistics)?);
             }
         }
         rows.extend(estimates::removing(&*self.txn, |id| ids.contains(&id))?);

@@ -132,8 +132,7 @@ impl Change<'_> {
     /// Does a part of the change as the owner of a table. The owner's routines must not get the rights of a superuser who only
     /// maintains the table.
     fn as_owner_of<T>(&mut self, table: u32, part: impl FnOnce(&mut Change<'_>) -> Result<T>) -> Result<T> {
-        let mut variables = self.environment.variables().into_owned();
-        variables.lookup_mut().definer = Some(self.catalog().properties(table)?.owner);
+        let variables = self.environment.variables_of(self.catalog().properties(table)?.owner);
         part(&mut Change {
             txn: self.txn,
             environment: Environment { variables: Some(&variables), ..self.environment },
@@ -301,7 +300,15 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn statistics(&self, table: &Table) -> Result<Statistics> {
+    /// Rows that are older than an index need the values of its expressions, which are the owner's code.
+    fn statistics(&mut self, table: &Table) -> Result<Statistics> {
+        if table.extras.indexing.computed.is_empty() {
+            return self.examine(table);
+        }
+        self.as_owner_of(table.id, |change| change.examine(table))
+    }
+
+    fn examine(&self, table: &Table) -> Result<Statistics> {
         let (computed, context) = (self.bind(|binder| binder.computed(table))?, self.context());
         let complete = |row: &mut _| hidden::complete(table, &computed, row, &context);
         Statistics::of(&*self.txn, table, |length| context.count_row(length), complete)

@@ -204,7 +204,8 @@ impl Writing<'_> {
         let Armed { trigger, reaction, .. } = &group.triggers.all[trigger];
         match reaction {
             Reaction::Call(called) => {
-                let result = called.fire(group.firing(trigger, rows), self.txn, self.environment)?;
+                let environment = self.environment.or_as(self.owner.as_deref());
+                let result = called.fire(group.firing(trigger, rows), self.txn, environment)?;
                 let table = &group.triggers.table;
                 let places = rows[1].iter_mut().flatten().enumerate().filter(|(at, _)| !table.columns[*at].dropped);
                 for ((at, place), value) in places.zip(result.parts()) {

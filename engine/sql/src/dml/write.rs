@@ -43,22 +43,42 @@ pub(crate) fn rows_of<'a>(
 }
 
 /// Checks NOT NULL, lengths and CHECK constraints. Returns the row in its stored form, with its generated columns.
-pub(crate) fn check_row<'c>(target: &Target, mut row: Row, context: impl Fn() -> executor::Context<'c>) -> Result<Row> {
+pub(crate) fn check_row<'c>(target: &Target, row: Row, context: impl Fn() -> executor::Context<'c>) -> Result<Row> {
+    check_row_for(target, row, None, context)
+}
+
+/// Like [`check_row`], if the `viewer` of an error may be another role than the user of the context.
+pub(super) fn check_row_for<'c>(
+    target: &Target,
+    mut row: Row,
+    viewer: Option<Viewer<'_>>,
+    context: impl Fn() -> executor::Context<'c>,
+) -> Result<Row> {
     match constrain(target, &mut row, &context) {
         Ok(()) => Ok(row),
         Err(Failure::Sql(error)) if error.field(Field::Table) == Some(target.table.bare_name()) => {
-            Err(with_failing_row(error, &target.table, &row, &context())?.into())
+            Err(with_failing_row(error, &target.table, &row, viewer, &context())?.into())
         }
         Err(failure) => Err(failure),
     }
 }
 
 /// Shows the row in the error, unless the user may not read the table: an UPDATE would reveal the columns that it keeps.
-fn with_failing_row(error: Error, table: &Table, row: &Row, context: &executor::Context<'_>) -> Result<Error> {
+fn with_failing_row(
+    error: Error,
+    table: &Table,
+    row: &Row,
+    viewer: Option<Viewer<'_>>,
+    context: &executor::Context<'_>,
+) -> Result<Error> {
     /// PostgreSQL shows as many characters of each value.
     const SHOWN_CHARACTERS: usize = 64;
-    let (catalog, zone) = (context.caller().catalog()?, context.caller().zone()?);
-    if !catalog.shows_values_of(table)? {
+    let (caller, zone) = (context.caller(), context.caller().zone()?);
+    let is_shown = match viewer {
+        Some(viewer) => viewer.may_read(table, caller.txn()?)?,
+        None => caller.catalog()?.shows_values_of(table)?,
+    };
+    if !is_shown {
         return Ok(error);
     }
     let show = |value: &Value| {

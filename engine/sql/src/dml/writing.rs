@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use super::trigger::Queue;
 use super::usage::WriteCounter;
-use super::write::enforce;
-use super::{Change, References, Result, apply, check_row, put_row};
+use super::write::{check_row_for, enforce};
+use super::{Change, References, Result, apply, put_row};
 use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
 use crate::catalog::{Catalog, Viewer};
@@ -25,6 +25,7 @@ use crate::functions::Function;
 use crate::functions::environment::Environment;
 use crate::locking::claim_table;
 use crate::schema::{Event, Row, RowKey, Table};
+use crate::settings::Variables;
 use crate::types::{Dialect, Value};
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{self as mvcc, Past, Read, Savepoint, Transaction};
@@ -48,6 +49,8 @@ pub(crate) struct Writing<'a> {
     reader: Option<&'a dyn Transaction>,
     pub params: std::borrow::Cow<'a, [Value]>,
     pub environment: Environment<'a>,
+    /// While the action of a foreign key writes a table: the session, with the owner of that table as its user.
+    pub(super) owner: Option<Box<Variables>>,
     pub(super) viewer: Viewer<'a>,
     /// Whether it belongs to a routine.
     pub is_nested: bool,
@@ -73,6 +76,7 @@ impl<'a> Writing<'a> {
             reader: None,
             params: params.into(),
             environment,
+            owner: None,
             viewer: Viewer::User(environment.variables),
             is_nested: false,
             part: Part::Whole,
@@ -108,8 +112,13 @@ impl<'a> Writing<'a> {
         self.start.is_some()
     }
 
+    /// What the code of the written table runs with.
+    pub(super) fn acting(&self) -> Environment<'_> {
+        self.environment.or_as(self.owner.as_deref())
+    }
+
     pub(super) fn context(&self) -> executor::Context<'_> {
-        self.environment.context(&*self.txn, &self.params)
+        self.acting().context(&*self.txn, &self.params)
     }
 
     /// Evaluates expressions over written rows. With a `start`, subqueries see the state at that point and none of the
@@ -121,7 +130,7 @@ impl<'a> Writing<'a> {
     ) -> Result<T> {
         match start {
             None => f(&self.context()),
-            Some(start) => f(&self.environment.context(&*self.txn.past(start), &self.params)),
+            Some(start) => f(&self.acting().context(&*self.txn.past(start), &self.params)),
         }
     }
 
@@ -213,17 +222,19 @@ impl<'a> Writing<'a> {
         self.tables.iter_mut().filter(|table| ***table == *before).for_each(|table| *table = Arc::new(after.clone()));
     }
 
-    /// [`check_row`], where only a volatile function sees the writes of the statement. The policies come first.
+    /// [`check_row_for`], where only a volatile function sees the writes of the statement. The policies come first.
     #[inline]
     pub(super) fn check_row(&mut self, target: &Target, event: Event, mut row: Row) -> Result<Row> {
         if target.policies.is_some() {
             self.admit_new(target, event, &mut row)?;
         }
         let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
-            return check_row(target, row, || self.context());
+            return check_row_for(target, row, Some(self.viewer), || self.context());
         };
         let past = self.txn.past(start);
-        check_row(target, row, || self.environment.context(&*past, &self.params))
+        check_row_for(target, row, Some(self.viewer), || {
+            self.environment.or_as(self.owner.as_deref()).context(&*past, &self.params)
+        })
     }
 
     /// Checks the values that a write changes against their domains. NULL passes, because it may stand for a column that COPY
@@ -235,7 +246,7 @@ impl<'a> Writing<'a> {
             return enforce(checks, new, &self.context());
         };
         let past = self.txn.past(start);
-        enforce(checks, new, &self.environment.context(&*past, &self.params))
+        enforce(checks, new, &self.environment.or_as(self.owner.as_deref()).context(&*past, &self.params))
     }
 
     /// Writes a checked row of a statement without ON CONFLICT. In a [load](mvcc::Claims), its keys take no locks.

@@ -32,6 +32,18 @@ impl<'a> Environment<'a> {
         self.variables.map_or_else(|| Cow::Owned(fresh()), Cow::Borrowed)
     }
 
+    /// The session with another role as its user, as within a SECURITY DEFINER routine of that role.
+    pub(crate) fn variables_of(&self, role: u32) -> Variables {
+        let mut variables = self.variables().into_owned();
+        variables.lookup_mut().definer = Some(role);
+        variables
+    }
+
+    /// The same with other settings, if there are any.
+    pub(crate) fn or_as(self, variables: Option<&'a Variables>) -> Self {
+        Self { variables: variables.or(self.variables), ..self }
+    }
+
     /// `None` unless the statement has both a timeout and a clock. The first call starts its time.
     #[inline]
     pub(crate) fn deadline(&self) -> Option<Deadline> {
