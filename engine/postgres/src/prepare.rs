@@ -132,7 +132,7 @@ fn assigned((value, param): (&Value, Parameter)) -> Result<Value, Failure> {
     let value = match (value.datatype(), DataType::of_oid(param.oid)) {
         _ if *value == Value::Null => return Ok(Value::Null),
         (Some(from), Some(to)) if to == DataType::Text || from.is_number() && to.is_number() => {
-            value.clone().cast(to)?
+            value.clone().checked_cast(to)?
         }
         _ => value.clone(),
     };

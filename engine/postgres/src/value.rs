@@ -73,7 +73,7 @@ impl Parameter {
             None => text(bytes)?,
             Some(datatype) => {
                 let text = text(bytes)?;
-                if needs_session(&text, datatype)? { text } else { text.cast(datatype)? }
+                if needs_session(&text, datatype)? { text } else { text.checked_cast(datatype)? }
             }
         };
         let keeps_type = match &value {

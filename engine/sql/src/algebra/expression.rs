@@ -2,6 +2,7 @@
 
 use super::Node;
 use super::budget::{BYTES_PER_PART, PARTS_OF_OPERATOR, count_copies};
+use crate::functions::checked::UNCHECKED_CAST;
 use crate::functions::{Form, Function};
 use crate::syntax::ast::{Binary, Is, Quantifier, Unary};
 use crate::types::{DataType, Value};
@@ -119,6 +120,20 @@ impl Expr {
             (other, Self::Column(column)) if !matches!(other, Self::Column(_)) => Some((op.mirrored(), *column, other)),
             _ => None,
         }
+    }
+
+    /// Removes the checks of floats. The result stays the same wherever there is one, so an index serves both forms.
+    pub(crate) fn drop_checks(&mut self) {
+        match self {
+            Self::Binary(op, ..) => *op = op.unchecked(),
+            Self::Call(function, args) if *function == Function::Scalar(&UNCHECKED_CAST[0]) => {
+                let [value, Self::Constant(like)] = &args[..] else { unreachable!("the binder makes this call") };
+                *self = Self::Cast(Box::new(value.clone()), like.datatype().expect("it is a float"));
+            }
+            Self::Call(function, _) if let Some(twin) = function.unchecked() => *function = twin,
+            _ => {}
+        }
+        self.for_each_operand_mut(&mut Self::drop_checks);
     }
 
     /// The operands of `value = ANY (array)`.

@@ -25,10 +25,10 @@ pub(crate) fn can_fail(expr: &Expr) -> bool {
         Expr::Unary(Unary::Not | Unary::Plus, _) => false,
         Expr::Unary(Unary::Minus, operand) => !is_float(operand),
         Expr::Unary(Unary::Factorial, _) => true,
-        // Float arithmetic always has a result, if only NaN or infinity; integer arithmetic can overflow.
+        // Unchecked float arithmetic always has a result, if only NaN or infinity; integer arithmetic can overflow.
         Expr::Binary(Add | Subtract | Multiply | Divide | Remainder | Power, a, b) => !is_float(a) && !is_float(b),
         Expr::Binary(Concat, ..) => true,
-        Expr::Binary(..) => false,
+        Expr::Binary(op, ..) => op.is_checked(),
         Expr::Like { pattern, escape, .. } => match &**pattern {
             Expr::Constant(Value::Text(pattern)) => !is_pattern(pattern, *escape),
             Expr::Constant(Value::Null) => false,

@@ -146,7 +146,7 @@ impl Aggregation<'_, '_> {
                 self.plain("count", vec![binder.binary(Binary::Equal, args.remove(0), args.remove(0))?])
             }
             (_, [_, _]) if OF_PAIRS.contains(&name) => {
-                built_in("regression final", [self.collect(all_as(args, Float)?)?, named])
+                binder.function("regression final", vec![self.collect(all_as(args, Float)?)?, named])
             }
             ("mode" | "percentile_cont" | "percentile_disc", _) => {
                 Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} needs WITHIN GROUP")).into())
@@ -258,7 +258,9 @@ impl Aggregation<'_, '_> {
         let unknown = args.len() == 1 && args[0].datatype.is_none() && matches!(name, "min" | "max");
         let args = args.into_iter().zip(&resolved.arguments);
         let args: Vec<Expr> = args.map(|(arg, to)| Ok(arg.cast(*to)?.expr)).collect::<Result<_>>()?;
-        Ok(Typed::new(self.register(resolved.function, args)?, (!unknown).then_some(resolved.result)))
+        let is_strict = self.scoped.binder.is_strict();
+        let function = if is_strict { resolved.function.checked(&resolved.arguments) } else { resolved.function };
+        Ok(Typed::new(self.register(function, args)?, (!unknown).then_some(resolved.result)))
     }
 
     /// Adds an aggregate to its query or window, and returns the expression for its result.

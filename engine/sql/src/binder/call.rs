@@ -320,6 +320,9 @@ impl Binder<'_> {
         let args = args.collect::<Result<_>>()?;
         self.has_locks.update(|has| has || function.may_wait());
         self.uses.may_write.update(|may| may || function.notifies());
+        if result == DataType::Float && self.is_strict() {
+            function = function.checked();
+        }
         if function.reads_catalog() {
             if function.shows_locks() {
                 self.need_locks()?;

@@ -7,6 +7,8 @@ use super::{Binder, Check, Result, Typed};
 use crate::algebra::{Expr, Is};
 use crate::catalog::Object;
 use crate::error::{Error, SqlState};
+use crate::functions::Function;
+use crate::functions::checked::UNCHECKED_CAST;
 use crate::schema::{Column, Modifiers, Rule, Table};
 use crate::syntax::ast::{self, BaseType, TypeName};
 use crate::syntax::parse_expression;
@@ -112,6 +114,20 @@ impl Binder<'_> {
         Ok(Typed { modifiers, ..self.convert(written, typed, &to)? })
     }
 
+    /// The session decides whether a cast checks the range of a float. A stored text without such checks keeps its meaning in each session.
+    fn own_cast(&self, typed: Typed, to: DataType) -> Result<Typed> {
+        let may_be_lost = typed.datatype.is_some_and(|of| !of.is_integer() && of != DataType::Real);
+        let keeps_meaning = may_be_lost && self.is_in_stored.get() && !self.is_strict();
+        let mut cast = typed.cast(to)?;
+        if let Expr::Cast(value, DataType::Float | DataType::Real) = &cast.expr
+            && keeps_meaning
+        {
+            let args = vec![(**value).clone(), Expr::Constant(Value::Integer(0).cast(to)?)];
+            cast.expr = Expr::Call(Function::Scalar(&UNCHECKED_CAST[0]), args);
+        }
+        Ok(cast)
+    }
+
     pub(super) fn convert(&self, written: &ast::Expr, typed: Typed, to: &Column) -> Result<Typed> {
         // The text of an array shows the padding of its elements.
         let typed = if typed.datatype.is_some_and(DataType::is_array) && !to.datatype.is_array() {
@@ -119,7 +135,7 @@ impl Binder<'_> {
         } else {
             typed
         };
-        let mut typed = self.before_cast(written, typed, to.datatype)?.cast(to.datatype)?;
+        let mut typed = self.own_cast(self.before_cast(written, typed, to.datatype)?, to.datatype)?;
         if let Some((precision, scale)) = to.details.digits {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
         }

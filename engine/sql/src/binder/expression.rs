@@ -13,6 +13,7 @@ use crate::error::{Error, SqlState};
 use crate::functions::Form;
 use crate::schema::Modifiers;
 use crate::syntax::ast;
+use crate::syntax::edition::Edition;
 use crate::types::{DataType, Element, Value};
 
 /// Binds expressions in one clause of a query: what they can name, and what they may contain.
@@ -62,6 +63,8 @@ impl Scoped<'_, '_> {
                 .and_then(|typed| self.binder.unary(*op, typed))
                 .map_err(|error| error.at(operand.position())),
             ast::Expr::Binary(op, a, b) => self.binary(*op, a, b),
+            ast::Expr::Powers(operands) => self.powers(operands),
+            ast::Expr::OfFirstEdition(expr) => self.binder.in_edition(Edition::First, || self.build(expr)),
             ast::Expr::Is { expr, what, negated } => self.is(expr, *what, *negated),
             ast::Expr::In { expr, list, is_array, negated } => self.in_list(expr, list, *is_array, *negated),
             ast::Expr::Between { expr, low, high, negated } => self.between(expr, low, high, *negated),
@@ -106,6 +109,19 @@ impl Scoped<'_, '_> {
             return Ok(comparison);
         }
         self.binder.with_references(op, [a, b], self.bind(a)?, self.bind(b)?).map_err(|error| error.at(a.position()))
+    }
+
+    /// `2 ^ 3 ^ 2` is 64 in PostgreSQL, and 512 in toydb.
+    #[inline(never)]
+    fn powers(&self, operands: &[ast::Expr]) -> Result<Typed> {
+        let power = |a, b| self.binder.binary(Binary::Power, a, b).map_err(|error| error.at(operands[0].position()));
+        let mut bound = self.bind_all(operands)?;
+        if self.binder.is_strict() {
+            let first = bound.remove(0);
+            return bound.into_iter().try_fold(first, power);
+        }
+        let last = bound.pop().expect("a chain has operands");
+        bound.into_iter().try_rfold(last, |exponent, base| power(base, exponent))
     }
 
     #[inline(never)]
@@ -279,7 +295,7 @@ impl Scoped<'_, '_> {
     fn subquery(&self, query: &ast::Query) -> Result<super::Query> {
         // Inside the subquery, this query's row is one level further out.
         let outer = Outer { scope: self.scope, outer: self.context.outer, aggregates: self.aggregates };
-        let mut query = self.binder.bind_query(query, Context { outer: Some(&outer), ..self.context })?;
+        let mut query = self.binder.inner_query(query, Context { outer: Some(&outer), ..self.context })?;
         keep_common_tables(&mut query.node)?;
         Ok(query)
     }

@@ -58,7 +58,7 @@ impl Binder<'_> {
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
                 let called = alias.as_ref().map_or("", |alias| &alias.name);
-                let mut bound = self.bind_query(query, Context { locks: context.locks.within(called), ..context })?;
+                let mut bound = self.inner_query(query, Context { locks: context.locks.within(called), ..context })?;
                 if context.outer.is_some() {
                     self.keep_function(query, &mut bound.node);
                 }

@@ -210,8 +210,24 @@ fn guard(table: &Table, column: usize) -> Option<usize> {
     index.columns.last().map(|by| by.column)
 }
 
+/// Whether two expressions differ at most in their checks of floats, as those of an older index and of a query do.
+fn is_alike(a: &Expr, b: &Expr) -> bool {
+    let may_be = match (a, b) {
+        _ if a == b => return true,
+        (Expr::Binary(a, ..), Expr::Binary(b, ..)) => a.unchecked() == b.unchecked(),
+        (Expr::Call(a, _), Expr::Call(b, _)) => a.name() == b.name(),
+        _ => matches!((a, b), (Expr::Cast(..), Expr::Cast(..) | Expr::Call(..))),
+    };
+    let unchecked = |expr: &Expr| {
+        let mut copy = expr.clone();
+        copy.drop_checks();
+        copy
+    };
+    may_be && unchecked(a) == unchecked(b)
+}
+
 fn substitute(expr: &mut Expr, meaning: &Expr, new: &Expr) {
-    if expr == meaning {
+    if is_alike(expr, meaning) {
         expr.clone_from(new);
     } else {
         expr.for_each_operand_mut(&mut |operand| substitute(operand, meaning, new));
@@ -219,7 +235,7 @@ fn substitute(expr: &mut Expr, meaning: &Expr, new: &Expr) {
 }
 
 /// Replaces the literals that a caller can read by their values, so that two spellings compare as equal. An
-/// index stores `'2024-05-06 23:00+09'` as `'2024-05-06 14:00:00+00'`.
+/// index may have other checks of floats than a query, and stores `'2024-05-06 23:00+09'` as `'2024-05-06 14:00:00+00'`.
 fn with_values(mut expr: Expr, caller: Caller<'_>) -> Expr {
     fn replace(expr: &mut Expr, caller: Caller<'_>) {
         if let Expr::Cast(inner, to) = expr
@@ -230,6 +246,7 @@ fn with_values(mut expr: Expr, caller: Caller<'_>) -> Expr {
         }
         expr.for_each_operand_mut(&mut |operand| replace(operand, caller));
     }
+    expr.drop_checks();
     replace(&mut expr, caller);
     expr
 }

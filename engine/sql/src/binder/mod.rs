@@ -51,6 +51,7 @@ use crate::locking::need_listing;
 use crate::names::QualifiedName;
 use crate::schema::{Modifiers, Privilege, Table};
 use crate::settings::Variables;
+use crate::syntax::edition::Edition;
 use crate::syntax::{ast, parse_query};
 use crate::system::Listing;
 use crate::types::{Column, DataType, Dialect};
@@ -98,6 +99,8 @@ pub(crate) struct Binder<'a> {
     variables: Option<&'a Variables>,
     /// That of the session, or of the table or view whose text is being bound.
     dialect: Cell<Dialect>,
+    /// That of the running routine, or of the stored text that is being bound.
+    edition: Cell<Edition>,
     listing: OnceCell<Arc<Listing>>,
     /// Whether system tables with lookups get placeholders, which the caller replaces.
     defers_rows: Cell<bool>,
@@ -146,6 +149,11 @@ impl Output {
     /// The column of a table or view that holds it.
     pub fn stored(&self) -> crate::schema::Column {
         self.modifiers.column(&self.name, self.datatype.unwrap_or(DataType::Text))
+    }
+
+    /// Makes it a text if it has only literals and NULLs. PostgreSQL does so before another query reads the column.
+    fn settle(&mut self) {
+        (self.datatype, self.adapts) = (self.datatype.or(Some(DataType::Text)), false);
     }
 
     /// An expression of its type.
@@ -208,6 +216,7 @@ impl<'a> Binder<'a> {
             has_locks: Cell::default(),
             variables: None,
             dialect: Cell::default(),
+            edition: Cell::default(),
             listing: OnceCell::new(),
             defers_rows: Cell::default(),
             locals: None,
@@ -230,6 +239,7 @@ impl<'a> Binder<'a> {
     }
 
     pub fn with_variables(self, variables: &'a Variables) -> Self {
+        self.edition.set(variables.edition());
         Self { variables: Some(variables), ..self.with_dialect(variables.dialect()) }
     }
 
@@ -248,13 +258,25 @@ impl<'a> Binder<'a> {
     /// Binds a stored text, but leaves the dialect and the search for names as they are.
     fn as_stored<T>(&self, bind: impl FnOnce() -> T) -> T {
         let was_in_stored = self.is_in_stored.replace(true);
-        let bound = bind();
+        let bound = self.in_edition(Edition::default(), bind);
         self.is_in_stored.set(was_in_stored);
         bound
     }
 
     fn is_postgres(&self) -> bool {
         self.dialect.get() == Dialect::Postgres
+    }
+
+    fn in_edition<T>(&self, edition: Edition, bind: impl FnOnce() -> T) -> T {
+        let outer = self.edition.replace(edition);
+        let bound = bind();
+        self.edition.set(outer);
+        bound
+    }
+
+    /// Whether the rules apply that the second [edition](crate::syntax::edition) of the dialect `postgresql` has added.
+    fn is_strict(&self) -> bool {
+        self.is_postgres() && self.edition.get() == Edition::Second
     }
 
     /// The types of the parameters.
@@ -305,7 +327,7 @@ impl<'a> Binder<'a> {
         self.budget.grow(view.query.len() / BYTES_PER_PART)?;
         let context = Context { shapes: Some(&view.shapes), locks, ..Context::default() };
         self.catalog
-            .in_view(view, || self.in_dialect(view.dialect, || self.bind_query(&parse_query(&view.query)?, context)))
+            .in_view(view, || self.in_dialect(view.dialect, || self.stored_view(&parse_query(&view.query)?, context)))
     }
 
     /// Binds a CHECK condition over the columns of its table.

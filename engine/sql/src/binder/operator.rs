@@ -47,6 +47,14 @@ impl Binder<'_> {
         if op == Unary::Plus && typed.datatype == Some(DataType::Boolean) && !is_stored {
             return Err(no_operator("+", &[&typed]).into());
         }
+        if op == Unary::Plus && self.is_strict() {
+            // As in PostgreSQL, a literal becomes a float.
+            return match typed.datatype {
+                _ if typed.argument().is_none() => Ok(typed.cast(DataType::Float)?),
+                Some(of) if of.is_number() => unary(op, typed),
+                _ => Err(no_operator("+", &[&typed]).into()),
+            };
+        }
         unary(op, typed)
     }
 
@@ -118,7 +126,8 @@ impl Binder<'_> {
             return self.arithmetic(op, a, b);
         }
         let datatype = a.datatype.zip(b.datatype).map_or(a.datatype.or(b.datatype), |(a, b)| operand_type(a, b));
-        Ok(Typed::checked(combine(op, a, b), datatype))
+        let is_checked = self.is_strict() && matches!(datatype, Some(DataType::Float | DataType::Real));
+        Ok(Typed::checked(combine(if is_checked { op.checked() } else { op }, a, b), datatype))
     }
 
     /// An operator that is a function. As in PostgreSQL, an untyped operand first tries the type of the other one.

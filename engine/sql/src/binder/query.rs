@@ -10,10 +10,14 @@ use crate::algebra::{Binary, Expr, Node, Recursive, SetOperator, SortKey};
 use crate::error::{Error, SqlState};
 use crate::schema::Modifiers;
 use crate::syntax::ast::{self, Body};
+use crate::syntax::edition::Edition;
 use crate::types::{DataType, Value};
 
 impl Binder<'_> {
     pub(super) fn bind_query(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
+        if query.is_of_first_edition && self.edition.get() != Edition::First {
+            return self.in_edition(Edition::First, || self.bind_query(query, context));
+        }
         // The clauses behind a query in parentheses are its own, and none applies to common tables.
         let own = [context.locks.own, &query.locks].concat();
         let (locks, context) = (Locks { own: &own, ..context.locks }, Context { locks: Locks::default(), ..context });
@@ -23,6 +27,22 @@ impl Binder<'_> {
         };
         let (node, columns) = self.with(&query.with, query.recursive, context, body)?;
         Ok(Query { node, columns })
+    }
+
+    /// Binds a query that another one reads: a subquery, or a common table.
+    pub(super) fn inner_query(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
+        self.bind_query(query, context).map(|bound| self.settled(bound))
+    }
+
+    pub(super) fn stored_view(&self, query: &ast::Query, context: Context<'_>) -> Result<Query> {
+        if query.is_of_first_edition { self.bind_query(query, context) } else { self.inner_query(query, context) }
+    }
+
+    fn settled(&self, mut query: Query) -> Query {
+        if self.is_strict() {
+            query.columns.iter_mut().for_each(Output::settle);
+        }
+        query
     }
 
     /// Binds common tables, and then `body`, which can name them. Returns the plan, and whatever else `body`
@@ -55,7 +75,7 @@ impl Binder<'_> {
         let (bound, step) = match recursive_parts(common) {
             Some((first, step, all)) if recursive => self.recursive(id, common, first, step, all, context)?,
             _ => {
-                let mut bound = self.bind_query(&common.query, context)?;
+                let mut bound = self.inner_query(&common.query, context)?;
                 name_columns(&mut bound.columns, common)?;
                 (bound, None)
             }
@@ -181,7 +201,7 @@ impl Binder<'_> {
         match body {
             Body::Select(select) => self.select(select, &[], None, context),
             Body::Query(query) => self.bind_query(query, context),
-            Body::Values(rows) => self.values(rows, context),
+            Body::Values(rows) => self.values(rows, context).map(|bound| self.settled(bound)),
             Body::Set { operator, all, left, right } => {
                 let name = match operator {
                     SetOperator::Union => "UNION",
@@ -191,7 +211,7 @@ impl Binder<'_> {
                 context.locks.refuse(name)?;
                 let left = self.deeper(|| self.body(left, context))?;
                 let right = self.deeper(|| self.body(right, context))?;
-                set(name, *operator, *all, left, right)
+                set(name, *operator, *all, left, right).map(|bound| self.settled(bound))
             }
         }
     }

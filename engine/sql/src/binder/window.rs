@@ -138,6 +138,10 @@ impl Scoped<'_, '_> {
             let op = if (frame.edges[side] == Edge::Preceding) == descends { Binary::Add } else { Binary::Subtract };
             (operands[side], operands[2]) = (offset.expr.clone(), key.expr.clone());
             operands[3 + side] = self.binder.binary(op, key, offset)?.expr;
+            // An edge beyond the range of floats is infinite, also in PostgreSQL.
+            if let Expr::Binary(op, ..) = &mut operands[3 + side] {
+                *op = op.unchecked();
+            }
         }
         Ok(operands)
     }

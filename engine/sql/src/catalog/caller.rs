@@ -127,6 +127,10 @@ impl CastContext for Caller<'_> {
         Caller::now(*self)
     }
 
+    fn checks_floats(&self) -> Result<bool, Error> {
+        Caller::zone(*self).map(|_| self.variables.is_some_and(Variables::checks_floats))
+    }
+
     fn enum_value(&self, id: u32, label: &str) -> Result<Value, Failure> {
         Ok(self.catalog()?.enumeration(id)?.value(label)?)
     }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{OBJECT, Result, View};
 use crate::names::QualifiedName;
 use crate::schema::sequence::Sequence;
-use crate::schema::{Column, Details, Extras, Indexing, Placement, Routine, RowSecurity, Table};
+use crate::schema::{Column, Details, Extras, Indexing, Placement, Policy, Routine, RowSecurity, Table};
+use crate::syntax::edition;
 use crate::types::Dialect;
 use engine_storage::encoding::value;
 
@@ -109,7 +110,28 @@ impl Object {
         }
     }
 
-    pub(super) fn encode(self) -> Result<Vec<u8>> {
+    /// Visits the texts of the dialect `postgresql`, each of which has an [edition].
+    fn mark_editions(&mut self, mark: fn(&mut String)) {
+        match self {
+            Self::Table(table) | Self::Domain(table) if table.dialect == Dialect::Postgres => {
+                table.expressions_mut().for_each(mark);
+                table.columns.iter_mut().flat_map(|column| &mut column.default).for_each(mark);
+                table.policies_mut().iter_mut().flat_map(Policy::conditions_mut).for_each(mark);
+                table.extras.view.iter_mut().for_each(|view| mark(&mut view.query));
+            }
+            Self::View(view) if view.dialect == Dialect::Postgres => mark(&mut view.query),
+            Self::Routines(all) => {
+                for routine in all.iter_mut().filter(|routine| routine.dialect == Dialect::Postgres) {
+                    mark(&mut routine.body);
+                    routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default).for_each(mark);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn encode(mut self) -> Result<Vec<u8>> {
+        self.mark_editions(edition::mark_for_disk);
         let is_new = |column: &Column| !column.datatype.is_basic() || column.details != Details::default();
         Ok(value::serialize(&match self {
             Self::Table(mut table) if table.extras.indexing != Indexing::default() => {
@@ -163,7 +185,7 @@ impl Object {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self> {
-        Ok(match value::deserialize(bytes)? {
+        let mut object = match value::deserialize(bytes)? {
             Stored::Table(table) => Self::Table(table),
             Stored::View(view) => Self::View(view),
             Stored::Index(table) => Self::Index(table),
@@ -191,7 +213,9 @@ impl Object {
             Stored::Routines(all) => Self::Routines(all),
             Stored::Domain(table) => Self::Domain(table.into()),
             Stored::Domain2(table, extras) => Self::Domain(Table { extras, ..table.into() }),
-        })
+        };
+        object.mark_editions(edition::mark_for_memory);
+        Ok(object)
     }
 }
 

@@ -13,6 +13,7 @@ use crate::names::quote;
 use crate::schema::keys::{RowKey, encode_into};
 use crate::schema::{Column, Index, Row, Table, row};
 use crate::settings::allowance::check_cancelled;
+use crate::syntax::edition::unmarked;
 use crate::types::Value;
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
@@ -170,7 +171,8 @@ pub(super) fn fit_length(value: &mut Value, column: &Column) -> Result<()> {
 pub(super) fn check_key(table: &Table, column: usize, row: &Row) -> Result<()> {
     if row[column].heap_size() > MAX_KEY {
         let (of, length) = (&table.columns[column], row[column].heap_size());
-        let expression = table.extras.generated.get(&column).filter(|_| of.dropped).cloned();
+        let expression =
+            table.extras.generated.get(&column).filter(|_| of.dropped).map(|text| unmarked(text).to_string());
         let what = expression.unwrap_or_else(|| format!("column {:?}", of.name));
         let message = format!("the value of {what} has {length} bytes, but key columns allow at most {MAX_KEY}");
         return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
@@ -237,8 +239,10 @@ fn put_entry(
 pub(crate) fn duplicate(table: &Table, columns: &[usize], row: &Row, name: &str, may_read: bool) -> Failure {
     let columns = &columns[..columns.len() - usize::from(table.options(name).is_partial)];
     let hidden = |column: usize| table.extras.generated.get(&column).filter(|_| table.columns[column].dropped);
-    let names: Vec<&str> =
-        columns.iter().map(|&column| hidden(column).unwrap_or(&table.columns[column].name).as_str()).collect();
+    let names: Vec<&str> = columns
+        .iter()
+        .map(|&column| hidden(column).map_or(&*table.columns[column].name, |text| unmarked(text)))
+        .collect();
     let values = shown_values(may_read, columns.iter().map(|&column| &row[column]));
     let detail = format!("{} already exists.", key_detail(table, columns, &values));
     let (names, values) = (names.join(", "), values.join(", "));
@@ -259,7 +263,7 @@ pub(super) fn shown_values<'v>(may_read: bool, values: impl IntoIterator<Item = 
 pub(super) fn key_detail(table: &Table, columns: &[usize], values: &[String]) -> String {
     let name = |&position: &usize| match (table.extras.generated.get(&position), &table.columns[position]) {
         // The hidden column of an index on an expression.
-        (Some(expression), Column { dropped: true, .. }) => expression.clone(),
+        (Some(expression), Column { dropped: true, .. }) => unmarked(expression).into(),
         (_, column) => quote::name(&column.name),
     };
     let names: Vec<String> = columns.iter().map(name).collect();

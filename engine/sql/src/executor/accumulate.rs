@@ -1,14 +1,16 @@
 //! The states of aggregate functions.
 
+mod floats;
 mod merge;
 mod vectors;
 
 use std::cmp::Ordering;
 
+use self::floats::CheckedFloats;
 use super::context::Memory;
 use crate::algebra::Binary;
 use crate::error::{Error, Failure, SqlState};
-use crate::functions::operators::binary;
+use crate::functions::operators::{as_float, binary};
 use crate::functions::{AggregateFunction, check_length};
 use crate::types::{Numeric, Value, WordKind};
 
@@ -182,6 +184,7 @@ pub(super) enum Accumulator {
         count: u64,
         sum: f64,
     },
+    Checked(CheckedFloats),
     /// MIN or MAX so far; NULL before the first value.
     Best(Value),
     /// A sum of another type than integers and floats.
@@ -215,6 +218,7 @@ impl Accumulator {
             Min | Max => Self::Best(Value::Null),
             And | Or => Self::Truth(None),
             Concat => Self::Texts(None),
+            AggregateFunction::Checked(_) => Self::Checked(CheckedFloats::default()),
             AggregateFunction::Collect => Self::Values(Vec::new()),
             Variance | VariancePopulation | Deviation | DeviationPopulation => {
                 Self::Moments { count: 0, mean: 0.0, squares: 0.0 }
@@ -274,6 +278,11 @@ impl Accumulator {
         memory: &mut Memory<'_>,
     ) -> Result<(), Failure> {
         match (self, value) {
+            (Self::Checked(state), value)
+                if let (AggregateFunction::Checked(statistic), Some(x)) = (function, as_float(value)) =>
+            {
+                state.add(statistic, x)?;
+            }
             (state @ Self::Sum { .. }, Value::Float(x)) => {
                 let Self::Sum { count, sum } = *state else { unreachable!("it is a sum") };
                 *state = Self::Floats { count: count + 1, sum: i128::from_ne_bytes(sum) as f64 + x };
@@ -370,6 +379,10 @@ impl Accumulator {
                 AggregateFunction::Avg => Value::float(sum / *count as f64),
                 _ => Value::float(*sum),
             },
+            Self::Checked(state) => {
+                let AggregateFunction::Checked(statistic) = function else { unreachable!("{function:?} is unchecked") };
+                state.finish(statistic)
+            }
             Self::Best(value) | Self::OtherSum(value) => value.clone(),
             Self::Values(values) if values.is_empty() => Value::Null,
             Self::Values(values) => Value::Array(values[..].into()),

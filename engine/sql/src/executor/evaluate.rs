@@ -227,7 +227,7 @@ impl<'e> Env<'e> {
     /// anything else is involved, or if it fails: then the expression has to be evaluated as any other.
     fn integer(self, expr: &Expr, row: Tuple<'_>, nested: u32) -> Option<i64> {
         match expr {
-            Expr::Binary(op, a, b) if nested > 0 && is_scalar(*op) && *op != Binary::Concat => {
+            Expr::Binary(op, a, b) if nested > 0 && is_scalar(*op) && *op != Binary::Concat && !op.is_checked() => {
                 let (a, b) = (self.integer(a, row, nested - 1)?, self.integer(b, row, nested - 1)?);
                 integers(*op, a, b).ok()
             }
@@ -351,5 +351,5 @@ pub(super) fn is(what: Is, value: &Value) -> Option<bool> {
 /// Whether the operator gives a value rather than a truth.
 fn is_scalar(op: Binary) -> bool {
     use Binary::{Add, Concat, Divide, Multiply, Power, Remainder, Subtract};
-    matches!(op, Add | Subtract | Multiply | Divide | Remainder | Power | Concat)
+    matches!(op.unchecked(), Add | Subtract | Multiply | Divide | Remainder | Power | Concat)
 }

@@ -35,11 +35,47 @@ pub enum AggregateFunction {
     DeviationPopulation,
     /// The array of all values. The binder builds further aggregates on it.
     Collect,
+    /// An aggregate of floats that fails if it overflows.
+    Checked(Statistic),
 }
 
+/// What [`AggregateFunction::Checked`] computes. Each means what the aggregate of its name does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statistic {
+    Sum,
+    /// SUM with the 32 bits of REAL.
+    RealSum,
+    Avg,
+    Variance,
+    VariancePopulation,
+    Deviation,
+    DeviationPopulation,
+}
+
+/// The aggregates that have a checked twin, by the type of their argument.
+const CHECKED: [(AggregateFunction, DataType, Statistic); 7] = [
+    (AggregateFunction::Sum, DataType::Float, Statistic::Sum),
+    (AggregateFunction::Sum, DataType::Real, Statistic::RealSum),
+    (AggregateFunction::Avg, DataType::Float, Statistic::Avg),
+    (AggregateFunction::Variance, DataType::Float, Statistic::Variance),
+    (AggregateFunction::VariancePopulation, DataType::Float, Statistic::VariancePopulation),
+    (AggregateFunction::Deviation, DataType::Float, Statistic::Deviation),
+    (AggregateFunction::DeviationPopulation, DataType::Float, Statistic::DeviationPopulation),
+];
+
 impl AggregateFunction {
+    /// Its twin with the errors of PostgreSQL for arguments of these types, or else itself.
+    pub(crate) fn checked(self, arguments: &[DataType]) -> Self {
+        let twin = CHECKED.iter().find(|(function, of, _)| *function == self && arguments == [*of]);
+        twin.map_or(self, |(.., statistic)| Self::Checked(*statistic))
+    }
+
     pub(crate) fn name(self) -> &'static str {
-        let named = if self == Self::CountRows { Self::Count } else { self };
+        let named = match self {
+            Self::CountRows => Self::Count,
+            Self::Checked(own) => CHECKED.iter().find(|(.., other)| *other == own).expect("each has a twin").0,
+            other => other,
+        };
         NAMES.iter().find(|(_, function)| *function == named).expect("each has a name").0
     }
 }

@@ -138,6 +138,17 @@ fn bits(values: &[Value], name: &str) -> Option<i64> {
     })
 }
 
+/// Like [`regression`], but fails if a sum of finite numbers overflows.
+pub(super) fn checked_regression(pairs: &[Value], name: &str) -> Result<Option<f64>, Error> {
+    if pairs.iter().flat_map(Value::parts).all(|value| !matches!(value, Value::Float(x) if !x.is_finite())) {
+        for sum in ["regr_avgx", "regr_avgy", "regr_sxx", "regr_syy", "regr_sxy"] {
+            let is_finite = regression(pairs, sum).is_none_or(f64::is_finite);
+            super::checked::in_range(if is_finite { 1.0 } else { f64::INFINITY }, true, false)?;
+        }
+    }
+    Ok(regression(pairs, name))
+}
+
 /// A figure of the linear regression over pairs of y and x, with the updates of Youngs and Cramer (1971).
 fn regression(pairs: &[Value], name: &str) -> Option<f64> {
     let [mut n, mut sum_x, mut sum_y, mut xx, mut yy, mut xy] = [0.0_f64; 6];

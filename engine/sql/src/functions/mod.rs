@@ -12,6 +12,7 @@ mod advisory;
 mod aggregate;
 mod array;
 mod bytes;
+pub(crate) mod checked;
 mod collected;
 mod decimal;
 mod effects;
@@ -58,7 +59,7 @@ use engine_mvcc::Claims;
 
 #[doc(hidden)]
 pub use crate::system::PluginFacts;
-pub use aggregate::{AggregateFunction, AggregateResolved, aggregate, is_aggregate};
+pub use aggregate::{AggregateFunction, AggregateResolved, Statistic, aggregate, is_aggregate};
 pub(crate) use aggregate::{OF_PAIRS, is_any_aggregate};
 use effects::{Effect, Totality};
 pub(crate) use forms::Form;

@@ -1,6 +1,7 @@
 //! Numeric functions.
 //!
-//! Floats follow IEEE 754: an undefined result is NaN, and an overflow is infinite. An integer overflow is an error.
+//! Floats follow IEEE 754: an undefined result is NaN, and an overflow is infinite. [`super::checked`] has
+//! twins that fail instead. An integer overflow is an error.
 
 use super::{Argument, Scalar, mismatch};
 use crate::error::{Error, SqlState};

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use super::check_length;
+use super::checked::{calculate, check};
 use crate::error::{Error, SqlState};
 use crate::syntax::ast::{Binary, Unary};
 use crate::types::{DataType, Numeric, SmolStr, Value};
@@ -119,6 +120,7 @@ pub fn binary(op: Binary, a: &Value, b: &Value) -> Result<Value> {
             check_length(a.len() + b.len())?;
             [a.as_str(), b.as_str()].concat().into()
         }
+        (op, a, b) if op.is_checked() => checked(op.unchecked(), a, b)?,
         // Two integers stay integers, division included; one float makes both floats.
         (op, Integer(a), Integer(b)) => Integer(integers(op, *a, *b)?),
         (op, Float(a), Float(b)) => Value::float(floats(op, *a, *b)),
@@ -129,6 +131,27 @@ pub fn binary(op: Binary, a: &Value, b: &Value) -> Result<Value> {
         (Binary::Add, Value::Interval(a), Value::Interval(b)) => a.plus(*b)?.into(),
         (op, a, b) => return Err(mismatch(op, &[a, b])),
     })
+}
+
+/// Applies an unchecked operator, and checks its result.
+fn checked(op: Binary, a: &Value, b: &Value) -> Result<Value> {
+    if let (Value::Float(a), Value::Float(b)) = (a, b) {
+        return calculate(op, *a, *b).map(Value::float);
+    }
+    let result = binary(op, a, b)?;
+    if let [Some(a), Some(b), Some(result)] = [a, b, &result].map(as_float) {
+        check(op, a, b, result)?;
+    }
+    Ok(result)
+}
+
+pub(crate) fn as_float(value: &Value) -> Option<f64> {
+    match value {
+        Value::Integer(n) => Some(*n as f64),
+        Value::Float(x) => Some(*x),
+        Value::Real(x) => Some((*x).into()),
+        _ => None,
+    }
 }
 
 fn truth(value: &Value) -> Option<bool> {
@@ -188,7 +211,7 @@ fn numerics(op: Binary, a: &Numeric, b: &Numeric) -> Result<Numeric> {
     }
 }
 
-fn floats(op: Binary, a: f64, b: f64) -> f64 {
+pub(super) fn floats(op: Binary, a: f64, b: f64) -> f64 {
     match op {
         Binary::Add => a + b,
         Binary::Subtract => a - b,

@@ -37,7 +37,7 @@ pub(super) fn plan_can_fail(node: &Node) -> bool {
 fn call_can_fail(call: &AggregateCall, input: &Node) -> bool {
     match call.function {
         AggregateFunction::Sum => !call.args.iter().all(|arg| is_float(arg) || has_few_digits(arg, input)),
-        AggregateFunction::Concat => true,
+        AggregateFunction::Concat | AggregateFunction::Checked(_) => true,
         _ => false,
     }
 }

@@ -160,6 +160,7 @@ fn is_of_equals(condition: &Expr) -> bool {
         Expr::Call(..) if condition.is_attempt() || condition.as_membership().is_some() => {}
         // IN compares its left side like `=`.
         Expr::Subquery(subquery) if subquery.outer.is_empty() && !condition.has_effects() => {}
+        Expr::Binary(op, ..) if op.is_checked() => return is_fixed(condition),
         Expr::Cast(..)
         | Expr::Call(..)
         | Expr::Subquery(_)

@@ -10,6 +10,7 @@ use crate::algebra::{
 use crate::executor::{MAX_SHARED, Profile, Tally, have_same_answer, may_share_runs};
 use crate::functions::Function;
 use crate::optimizer::Facts;
+use crate::syntax::edition::unmarked;
 use crate::types::Value;
 
 /// The longest expression that serves as the name of a column. Each `a + a AS a` doubles the length.
@@ -254,7 +255,7 @@ fn key_range(KeyRange { prefix, low, high }: &KeyRange, columns: &[usize], scan:
 fn column_name(scan: &Scan, column: usize) -> String {
     match (scan.table.columns.get(column), scan.table.extras.generated.get(&column)) {
         (None, _) => "#row".to_string(),
-        (Some(hidden), Some(expression)) if hidden.dropped => format!("[{expression}]"),
+        (Some(hidden), Some(expression)) if hidden.dropped => format!("[{}]", unmarked(expression)),
         (Some(column), _) => column.name.clone(),
     }
 }

@@ -6,8 +6,10 @@ use crate::error::{Error, Failure, SqlState, fail};
 use crate::functions::environment::Environment;
 use crate::functions::routine::{Called, Firing, Interpreter, Run, Site, Stack, Task, Variable};
 use crate::schema::{Declared, Language, Routine, Row, Type};
+use crate::settings::Variables;
 use crate::syntax::ast::program::{Body, Sql};
 use crate::syntax::ast::{Node, Setting};
+use crate::syntax::edition::Edition;
 use crate::syntax::parse_body;
 use crate::types::{DataType, Value};
 use engine_mvcc::Transaction;
@@ -106,6 +108,10 @@ impl Called {
                 Err(error) if error.state == SqlState::FEATURE_NOT_SUPPORTED => {}
                 result => result?,
             }
+        }
+        let edition = Edition::of(&self.routine.body);
+        if edition != frame.environment().variables.map(Variables::edition).unwrap_or_default() {
+            frame.settings().set_edition(edition);
         }
         if self.definer.is_some() {
             frame.settings().lookup_mut().definer = self.definer;

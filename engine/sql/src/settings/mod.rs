@@ -38,6 +38,7 @@ use crate::names::spelling::nearest;
 use crate::names::{Lookup, PUBLIC};
 use crate::settings::inputs::Inputs;
 use crate::syntax::ast::{Kind, Setting, UserSetting};
+use crate::syntax::edition::Edition;
 use crate::syntax::{self, Limits};
 use crate::types::{Dialect, Value, Zone};
 use engine_mvcc::Isolation;
@@ -95,6 +96,8 @@ struct Values {
     idle_timeout: u64,
     application_name: String,
     dialect: Dialect,
+    /// That of the running routine.
+    edition: Edition,
     zone: Zone,
     lookup: Arc<Lookup>,
     /// See [`texts`].
@@ -189,6 +192,7 @@ impl Variables {
             read_only: false,
             application_name: String::new(),
             dialect,
+            edition: Edition::default(),
             zone: Zone::default(),
             lookup: Arc::new(Lookup { search_path: PUBLIC.into(), row_security: true, ..Lookup::default() }),
             texts: None,
@@ -215,6 +219,19 @@ impl Variables {
     #[doc(hidden)]
     pub fn dialect(&self) -> Dialect {
         self.values.dialect
+    }
+
+    pub(crate) fn edition(&self) -> Edition {
+        self.values.edition
+    }
+
+    pub(crate) fn set_edition(&mut self, edition: Edition) {
+        self.values.edition = edition;
+    }
+
+    /// Whether a cast to a float fails if the number is out of range.
+    pub(crate) fn checks_floats(&self) -> bool {
+        self.values.dialect == Dialect::Postgres && self.values.edition == Edition::Second
     }
 
     /// The same settings for a step check, whose work must not count for the session.

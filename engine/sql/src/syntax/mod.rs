@@ -7,11 +7,12 @@
 //! A construct of PostgreSQL that is missing is refused by its name, with SQLSTATE 0A000.
 //!
 //! The schema stores views, defaults and conditions as texts, which `stored` writes. They are parsed again whenever they
-//! are used, so a text that an earlier version has stored must keep its meaning.
+//! are used, so a text that an earlier version has stored must keep its meaning: see `edition`.
 
 pub(crate) mod as_of;
 pub(crate) mod ast;
 pub mod client;
+pub(crate) mod edition;
 mod grammar;
 pub(crate) mod interrupt;
 mod keyword;
@@ -38,6 +39,7 @@ pub(crate) use rewrite::row::compare_rows;
 use crate::error::{Error, SqlState};
 use as_of::AsOf;
 use ast::{Expr, Query, Statement};
+use edition::Edition;
 use parser::Origin;
 
 type Result<T> = std::result::Result<T, Error>;
@@ -91,12 +93,14 @@ pub(crate) fn parse_all_in_routine(text: &str) -> Result<Vec<Statement>> {
 
 /// Parses an expression that the schema stores as text.
 pub(crate) fn parse_expression(text: &str) -> Result<Expr> {
-    stored(text, Origin::Schema, grammar::expression::expression)
+    let expr = stored(text, Origin::Schema, grammar::expression::expression)?;
+    Ok(if Edition::of(text) == Edition::First { Expr::OfFirstEdition(Box::new(expr)) } else { expr })
 }
 
 /// Parses a query that the schema stores as text.
 pub(crate) fn parse_query(text: &str) -> Result<Query> {
-    stored(text, Origin::Schema, grammar::query::query)
+    let query = stored(text, Origin::Schema, grammar::query::query)?;
+    Ok(Query { is_of_first_edition: Edition::of(text) == Edition::First, ..query })
 }
 
 /// Parses a whole stored text. Its length was checked when it was stored, perhaps by a session with higher limits.

@@ -4,6 +4,7 @@ use super::keys::{Key, keys};
 use super::relations::{column_names, number};
 use super::{CHECKS, FOREIGN, Item, Known, Listing, Reader, Result, array, when};
 use crate::schema::{Action, Deferral, ForeignKey, Options, Table};
+use crate::syntax::edition::unmarked;
 
 pub(crate) struct Constraint<'t> {
     pub of: &'t Item,
@@ -125,7 +126,7 @@ impl Constraint<'_> {
         };
         row.extend(match &self.what {
             What::Key(key) => row! { conindid: key.oid },
-            What::Check(condition) => row! { conbin: *condition },
+            What::Check(condition) => row! { conbin: unmarked(condition) },
             What::Foreign(key) => row! {
                 conindid: referenced(&reader, key).map_or(0, |index| index.oid),
                 confrelid: reader.named(&key.parent()).map_or(0, |item| item.oid),

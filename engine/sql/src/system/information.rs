@@ -13,6 +13,7 @@ use crate::catalog::View;
 use crate::names::{PUBLIC, QualifiedName, SUPERUSER, TEMPORARY};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Column, Deferral, Event, ForeignKey, Identity, Parameter, Privilege, Routine, Table};
+use crate::syntax::edition::unmarked;
 use crate::types::{DataType, Value, Volatility};
 
 /// The three columns that name an object, from their prefix and its name.
@@ -208,7 +209,7 @@ fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     };
     row! {
         specific(item), named!("routine", item.name), kind;
-        routine_body: if language == "SQL" { "SQL" } else { "EXTERNAL" }, routine_definition: &*routine.body,
+        routine_body: if language == "SQL" { "SQL" } else { "EXTERNAL" }, routine_definition: unmarked(&routine.body),
         external_language: language, parameter_style: "GENERAL",
         is_deterministic: yes(attributes.volatility == Volatility::Immutable), sql_data_access: "MODIFIES",
         schema_level_routine: "YES", max_dynamic_result_sets: 0,

@@ -4,6 +4,7 @@ use super::relations::{column_names, number};
 use super::{INDEXES, KEY, Known, Listing, Reader, Result, extensions, methods, oid, texts, types, vector, when};
 use crate::names::{QualifiedName, name_parts, quote};
 use crate::schema::{Column, Deferral, Index, Options, Table, Unbuilt};
+use crate::syntax::edition::unmarked;
 use crate::types::DataType;
 
 /// An index, or the primary key, which PostgreSQL shows as an index too.
@@ -39,7 +40,7 @@ impl<'t> Part<'t> {
     fn new(table: &'t Table, position: usize, is_descending: bool) -> Self {
         let column = &table.columns[position];
         let hidden = table.extras.generated.get(&position).filter(|_| column.dropped);
-        let source = hidden.map_or(Source::Column(position), |text| Source::Expression(text));
+        let source = hidden.map_or(Source::Column(position), |text| Source::Expression(unmarked(text)));
         Self { source, is_descending, datatype: column.datatype }
     }
 
@@ -209,7 +210,7 @@ pub(super) fn indexes(listing: &Listing) -> Vec<Known> {
             indkey: vector(key.all_parts().map(|part| part.position().map_or(0, |at| number(key.table, at)))),
             indcollation: vector(key.parts.iter().map(|part| types::plain(listing, part.datatype).collation)),
             indclass: vector(classes), indoption: vector(parts().map(order)),
-            indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")), indpred: key.condition,
+            indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")), indpred: key.condition.map(unmarked),
         }
     };
     listing.tables().flat_map(keys).map(row).collect()

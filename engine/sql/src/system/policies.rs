@@ -3,6 +3,7 @@
 use super::access::role_oid;
 use super::{Known, Listing, POLICIES, Reader, Result, array, oid};
 use crate::schema::{Policy, PolicyCommand, Table};
+use crate::syntax::edition::unmarked;
 
 /// The policies of a table, with their OIDs.
 pub(super) fn of(table: &Table) -> impl Iterator<Item = (i64, &Policy)> {
@@ -21,7 +22,7 @@ pub(super) fn rows(listing: &Listing) -> Vec<Known> {
             oid: own, polname: &*policy.name, polrelid: oid(table.id),
             polcmd: policy.command.map_or("*", |command| ["r", "a", "w", "d"][command as usize]),
             polpermissive: policy.is_permissive, polroles: array(role_oids(policy)),
-            polqual: policy.using.as_deref(), polwithcheck: policy.check.as_deref(),
+            polqual: policy.using.as_deref().map(unmarked), polwithcheck: policy.check.as_deref().map(unmarked),
         }
     };
     listing.tables().flat_map(|table| of(table).map(move |policy| row(table, policy))).collect()

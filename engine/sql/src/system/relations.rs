@@ -11,6 +11,7 @@ use super::{
 use crate::catalog::{View, estimates};
 use crate::names::{TEMPORARY, quote};
 use crate::schema::{Column, Identity, Table};
+use crate::syntax::edition::unmarked;
 use crate::types::DataType;
 use engine_mvcc::Read;
 
@@ -24,8 +25,9 @@ pub(super) fn number(table: &Table, position: usize) -> i64 {
 }
 
 /// The columns that are not hidden, with their numbers and the expressions of generated ones.
-pub(super) fn numbered(table: &Table) -> impl Iterator<Item = (i64, &Column, Option<&String>)> {
-    let all = table.columns.iter().enumerate().map(|(at, column)| (column, table.extras.generated.get(&at)));
+pub(super) fn numbered(table: &Table) -> impl Iterator<Item = (i64, &Column, Option<&str>)> {
+    let generated = |at| table.extras.generated.get(&at).map(|text| unmarked(text));
+    let all = table.columns.iter().enumerate().map(move |(at, column)| (column, generated(at)));
     let shown = all.filter(|(column, generated)| !column.dropped || generated.is_none());
     shown.zip(1..).map(|((column, generated), number)| (number, column, generated))
 }
@@ -166,7 +168,7 @@ pub(super) fn attributes(reader: Reader<'_>) -> Result<Vec<Known>> {
 /// The defaults and the expressions of generated columns, with the numbers of their columns.
 pub(super) fn defaults_of(listing: &Listing, table: &Table) -> impl Iterator<Item = (i64, String)> {
     numbered(table).filter(|(_, column, _)| !column.dropped).filter_map(|(number, column, generated)| {
-        Some((number, generated.cloned().or_else(|| typed_default(listing, column))?))
+        Some((number, generated.map(String::from).or_else(|| typed_default(listing, column))?))
     })
 }
 
@@ -230,7 +232,7 @@ pub(super) fn rules(listing: &Listing) -> Vec<Known> {
         let view = item.view.as_ref()?;
         Some(row! {
             oid: item.oid + RULE, rulename: "_RETURN", ev_class: item.oid, ev_type: "1", ev_enabled: "O",
-            is_instead: true, ev_action: &*view.query,
+            is_instead: true, ev_action: unmarked(&view.query),
         })
     };
     listing.items().filter_map(row).collect()

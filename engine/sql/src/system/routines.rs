@@ -7,6 +7,7 @@ use super::{
 use crate::names;
 use crate::names::quote;
 use crate::schema::{Declared, Language, Parameter, ParameterMode, Routine};
+use crate::syntax::edition::unmarked;
 use crate::types::Volatility;
 
 /// The first OID of aggregates, and that of functions.
@@ -120,7 +121,7 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     let of = |declared| type_oid(listing, declared);
     let has_modes = all().any(|each| each.mode != ParameterMode::In);
     let variadic = all().find(|each| each.mode == ParameterMode::Variadic);
-    let defaults: Vec<&str> = all().filter_map(|each| each.default.as_deref()).collect();
+    let defaults: Vec<&str> = all().filter_map(|each| each.default.as_deref()).map(unmarked).collect();
     let settings = attributes.settings.iter().map(|(name, value)| format!("{name}={value}"));
     let of_procedure = if routine.outputs().next().is_some() { types::RECORD } else { VOID };
     row! {
@@ -134,7 +135,7 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
         proallargtypes: has_modes.then(|| array(all().map(|each| of(&each.datatype)))),
         proargmodes: has_modes.then(|| array(all().map(|each| mode(each).0))),
         proargnames: all().any(|each| !each.name.is_empty()).then(|| array(all().map(|each| &*each.name))),
-        proargdefaults: (!defaults.is_empty()).then(|| defaults.join(", ")), prosrc: &*routine.body,
+        proargdefaults: (!defaults.is_empty()).then(|| defaults.join(", ")), prosrc: unmarked(&routine.body),
         proconfig: (!attributes.settings.is_empty()).then(|| array(settings)), proacl: listing.acl(item),
     }
 }
@@ -196,7 +197,7 @@ pub(crate) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>>
     let longest =
         routine.body.split(&mark).skip(1).map(|rest| rest.bytes().take_while(|c| *c == b'x').count() + 1).max();
     mark += &"x".repeat(longest.unwrap_or(0));
-    lines.push(format!("AS {mark}${}{mark}$\n", routine.body));
+    lines.push(format!("AS {mark}${}{mark}$\n", unmarked(&routine.body)));
     lines.retain(|line| !line.is_empty());
     Ok(Some(lines.join("\n")))
 }

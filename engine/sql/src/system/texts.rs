@@ -12,6 +12,7 @@ use crate::catalog::{Catalog, Mention, View};
 use crate::error::no_session;
 use crate::names::{QualifiedName, name_parts, quote};
 use crate::schema::{Column, Table};
+use crate::syntax::edition::unmarked;
 use crate::types::{DataType, Dialect, Value};
 
 /// The words that continue the name of a type.
@@ -189,13 +190,13 @@ fn earlier_columns(view: &View, item: &Item) -> Option<String> {
 pub(super) fn typed_default(listing: &Listing, column: &Column) -> Option<String> {
     let text = column.default.as_deref().filter(|_| column.details.identity.is_none())?;
     if !listing.is_postgres {
-        return Some(text.into());
+        return Some(unmarked(text).into());
     }
     if text.parse::<i32>().is_ok_and(i32::is_negative) {
         return Some(format!("'{text}'::integer"));
     }
     if !text.starts_with('\'') || pieces(text).len() > 1 {
-        return (text != "NULL" || column.details.domain.is_some()).then(|| text.into());
+        return (text != "NULL" || column.details.domain.is_some()).then(|| unmarked(text).into());
     }
     Some(match (column.datatype, column.datatype.element()) {
         (of @ (DataType::Boolean | DataType::Int4), _)
@@ -220,7 +221,8 @@ struct Piece<'t> {
     depth: usize,
 }
 
-fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
+fn pieces(text: &str) -> Vec<Piece<'_>> {
+    let mut rest = unmarked(text);
     let (mut pieces, mut position, mut depth) = (Vec::new(), (1, 1), 0_usize);
     while !rest.is_empty() {
         let mut open = None;

@@ -4,6 +4,7 @@ use super::relations::{column_names, number};
 use super::{Item, Known, Listing, Reader, Result, TRIGGERS, oid, vector, with_commas};
 use crate::names::quote;
 use crate::schema::{Event, Table, Trigger};
+use crate::syntax::edition::unmarked;
 use crate::types::Value;
 
 /// The triggers of a table, with their OIDs.
@@ -62,7 +63,7 @@ pub(super) fn rows(listing: &Listing) -> Vec<Known> {
             tgtype: trigger.events.iter().fold(bits, |bits, event| bits | 4 << *event as u8),
             tgenabled: if trigger.is_disabled { "D" } else { "O" }, tgnargs: trigger.arguments.len() as i64,
             tgattr: vector(trigger.columns.iter().map(|&at| number(table, at))),
-            tgargs: Value::Bytes(arguments.collect()), tgqual: trigger.condition.as_deref(), tgoldtable: old,
+            tgargs: Value::Bytes(arguments.collect()), tgqual: trigger.condition.as_deref().map(unmarked), tgoldtable: old,
             tgnewtable: new,
         }
     };

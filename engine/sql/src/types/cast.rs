@@ -22,13 +22,18 @@ pub(crate) trait CastContext: Copy {
     /// When the transaction began.
     fn now(&self) -> Result<TimestampTz, Error>;
 
+    /// Whether a number that no float of a type comes close to is an error. If not, it becomes infinite or zero.
+    fn checks_floats(&self) -> Result<bool, Error>;
+
     /// The value with a label in the enum with a number.
     fn enum_value(&self, id: u32, label: &str) -> Result<Value, Failure>;
 }
 
 /// The context of a cast outside of a session. It has the time zone UTC, but no clock and no enums.
 #[derive(Clone, Copy)]
-struct NoSession;
+struct NoSession {
+    checks_floats: bool,
+}
 
 impl CastContext for NoSession {
     fn zone(&self) -> Result<&Zone, Error> {
@@ -43,6 +48,10 @@ impl CastContext for NoSession {
         Err(no_session())
     }
 
+    fn checks_floats(&self) -> Result<bool, Error> {
+        Ok(self.checks_floats)
+    }
+
     fn enum_value(&self, _: u32, _: &str) -> Result<Value, Failure> {
         Err(no_session().into())
     }
@@ -51,7 +60,17 @@ impl CastContext for NoSession {
 impl Value {
     /// Converts to another type, as CAST does in the time zone UTC.
     pub fn cast(self, to: DataType) -> Result<Self, Error> {
-        self.cast_for(to, NoSession).map_err(|failure| match failure {
+        self.cast_alone(to, NoSession { checks_floats: false })
+    }
+
+    /// Like [`Value::cast`], but a number beyond the range of a float is an error, as in PostgreSQL.
+    #[doc(hidden)]
+    pub fn checked_cast(self, to: DataType) -> Result<Self, Error> {
+        self.cast_alone(to, NoSession { checks_floats: true })
+    }
+
+    fn cast_alone(self, to: DataType, context: NoSession) -> Result<Self, Error> {
+        self.cast_for(to, context).map_err(|failure| match failure {
             Failure::Sql(error) => error,
             Failure::Storage(error) => unreachable!("there is no storage to fail: {error}"),
         })
@@ -74,6 +93,13 @@ impl Value {
                 values.iter().map(|value| value.clone().cast_for(to.element(), context)).collect::<Result<_, _>>()?,
             ),
             (value, to) if value.datatype() == Some(to) => value,
+            (value @ (Self::Text(_) | Self::Numeric(_) | Self::Float(_)), To::Float | To::Real) => {
+                let float = value.to_float(to, context)?;
+                if value.is_lost_in(&float) && context.checks_floats()? {
+                    return Err(out_of_range(&value, to).into());
+                }
+                float
+            }
             (Self::Text(text), to) => parse(&text, to, context)?,
             (Self::Special(value), to) if let Some(cast) = value.cast(to) => cast,
             (Self::TimestampTz(time), To::TimeTz) => TimeTz::at(time, context.zone()?)?.into(),
@@ -109,6 +135,33 @@ impl Value {
         })
     }
 
+    /// The nearest FLOAT or REAL.
+    fn to_float(&self, to: DataType, context: impl CastContext) -> Result<Self, Failure> {
+        Ok(match (self, to) {
+            (Self::Text(text), _) => parse(text, to, context)?,
+            (Self::Numeric(number), DataType::Float) => number.to_f64().into(),
+            (Self::Float(x), DataType::Real) => Self::real(*x as f32),
+            // Two roundings could give another result.
+            (number, _) => parse(&number.to_string(), to, context)?,
+        })
+    }
+
+    /// Whether this number or text has become infinite or zero as a float, although it is neither.
+    fn is_lost_in(&self, float: &Self) -> bool {
+        let is_extreme = match float {
+            Self::Float(x) => *x == 0.0 || x.is_infinite(),
+            Self::Real(x) => *x == 0.0 || x.is_infinite(),
+            _ => false,
+        };
+        is_extreme
+            && match self {
+                Self::Text(text) => text.bytes().take_while(|c| !b"eE".contains(c)).any(|c| (b'1'..=b'9').contains(&c)),
+                Self::Numeric(number) => number.signum() != 0,
+                Self::Float(x) => x.is_finite() && *x != 0.0,
+                _ => false,
+            }
+    }
+
     fn cast_number(self, to: DataType) -> Result<Self, Error> {
         Ok(match (self, to) {
             (Self::Integer(n), DataType::Float) => Self::Float(n as f64),
@@ -125,14 +178,10 @@ impl Value {
                 }
                 Self::Integer(rounded as i64)
             }
-            (Self::Float(x), DataType::Real) => Self::real(x as f32),
             (Self::Float(x), DataType::Numeric) => Numeric::from_f64(x)?.into(),
             (Self::Real(x), DataType::Numeric) => Numeric::from_f32(x)?.into(),
             (Self::Real(x), to) => Self::float(x.into()).cast(to)?,
             (Self::Numeric(number), DataType::Integer) => number.to_i64()?.into(),
-            (Self::Numeric(number), DataType::Float) => number.to_f64().into(),
-            // Two roundings could give another result.
-            (Self::Numeric(number), DataType::Real) => Self::from(number.to_string()).cast(to)?,
             (value, to) => return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot cast {value} to {to}"))),
         })
     }

@@ -75,6 +75,16 @@ pub(super) fn floats(op: Binary, a: &[i64], b: &[i64]) -> Option<Vec<i64>> {
     })
 }
 
+/// Whether all floats are finite and not zero.
+#[multiversion(targets("x86_64+avx2"))]
+pub(super) fn are_ordinary(floats: &[i64]) -> bool {
+    let mut all = true;
+    for word in floats {
+        all &= (1..f64::INFINITY.to_bits() as i64).contains(&(word & i64::MAX));
+    }
+    all
+}
+
 /// Words that order as SQL orders these floats: both zeros are equal, and NaN is the greatest.
 #[multiversion(targets("x86_64+avx2"))]
 pub(super) fn ordered(floats: &[i64]) -> Vec<i64> {

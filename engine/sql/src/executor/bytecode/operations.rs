@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use super::kernels;
 use super::vector::{Truth, Vector, WordVector};
 use crate::algebra::Binary;
+use crate::functions::checked::check;
 use crate::types::WordKind::{self, Decimal, Float, Integer};
 use crate::types::{DataType, Date, Value};
 
@@ -78,6 +79,7 @@ pub(super) fn calculate(op: Binary, a: &Vector<'_>, b: &Vector<'_>, rows: usize)
     let (a, b) = (words(a, rows)?, words(b, rows)?);
     let (kind, words) = match (op, a.kind, b.kind) {
         (_, Integer, Integer) => (Integer, kernels::integers(op, &a.words, &b.words)?),
+        (_, Float, Float) if op.is_checked() => (Float, checked_floats(op.unchecked(), &a, &b)?),
         (_, Float, Float) => (Float, kernels::floats(op, &a.words, &b.words)?),
         (Binary::Multiply, Decimal(x), Decimal(y)) if x.saturating_add(y) <= MAX_SCALE => {
             (Decimal(x + y), kernels::integers(op, &a.words, &b.words)?)
@@ -89,6 +91,15 @@ pub(super) fn calculate(op: Binary, a: &Vector<'_>, b: &Vector<'_>, rows: usize)
         _ => return None,
     };
     Some(WordVector { kind, words, nulls: either_null(&a, &b) })
+}
+
+/// `None` if the operation fails for a row. The word of a NULL is no operand.
+fn checked_floats(op: Binary, a: &WordVector, b: &WordVector) -> Option<Vec<i64>> {
+    let (results, float) = (kernels::floats(op, &a.words, &b.words)?, |word: i64| f64::from_bits(word as u64));
+    let is_valid = |at: usize| {
+        a.is_null(at) || b.is_null(at) || check(op, float(a.words[at]), float(b.words[at]), float(results[at])).is_ok()
+    };
+    (kernels::are_ordinary(&results) || (0..results.len()).all(is_valid)).then_some(results)
 }
 
 /// Converts a vector in place.

@@ -211,6 +211,8 @@ pub(crate) struct Query {
     /// Whether the peers of the last row within `limit` come too.
     pub with_ties: bool,
     pub locks: Vec<LockRows>,
+    /// Whether it is a whole stored text of the first [edition](super::edition).
+    pub is_of_first_edition: bool,
 }
 
 /// FOR UPDATE and the like.
@@ -443,6 +445,10 @@ pub(crate) enum Expr {
     Parameter(usize),
     Unary(Unary, Box<Self>),
     Binary(Binary, Box<Self>, Box<Self>),
+    /// `a ^ b ^ c` without parentheses, with three or more operands. The dialect decides how they group.
+    Powers(Vec<Self>),
+    /// A whole stored text of the first [edition](super::edition).
+    OfFirstEdition(Box<Self>),
     /// IS NULL, IS TRUE and so on.
     Is {
         expr: Box<Self>,
@@ -544,6 +550,7 @@ impl Expr {
                 Self::Column { position, .. } | Self::NumberWord { position, .. } => return position.0,
                 Self::Call(call) => return call.position.0,
                 Self::Unary(_, expr)
+                | Self::OfFirstEdition(expr)
                 | Self::Binary(_, expr, _)
                 | Self::Is { expr, .. }
                 | Self::In { expr, .. }
@@ -553,6 +560,7 @@ impl Expr {
                 | Self::Quantified { expr, .. } => expr,
                 Self::Case { operand: Some(expr), .. } => expr,
                 Self::RowIn { row, .. } | Self::RowQuery { row, .. } | Self::RowOrder(_, row, _) => row.first()?,
+                Self::Powers(operands) => operands.first()?,
                 Self::Case { branches, .. } => match branches.first() {
                     Some((condition, _)) => condition,
                     None => return None,

@@ -32,9 +32,48 @@ pub enum Binary {
     NotSame,
     And,
     Or,
+    /// This and the following ones take floats, and fail where the operator without `Checked` overflows, underflows or is undefined.
+    CheckedAdd,
+    CheckedSubtract,
+    CheckedMultiply,
+    CheckedDivide,
+    CheckedRemainder,
+    CheckedPower,
 }
 
 impl Binary {
+    /// The twin of an arithmetic operator that has PostgreSQL's errors for floats.
+    pub(crate) fn checked(self) -> Self {
+        match self {
+            Self::Add => Self::CheckedAdd,
+            Self::Subtract => Self::CheckedSubtract,
+            Self::Multiply => Self::CheckedMultiply,
+            Self::Divide => Self::CheckedDivide,
+            Self::Remainder => Self::CheckedRemainder,
+            Self::Power => Self::CheckedPower,
+            op => op,
+        }
+    }
+
+    /// Reverses [`Binary::checked`].
+    #[inline]
+    pub(crate) fn unchecked(self) -> Self {
+        match self {
+            Self::CheckedAdd => Self::Add,
+            Self::CheckedSubtract => Self::Subtract,
+            Self::CheckedMultiply => Self::Multiply,
+            Self::CheckedDivide => Self::Divide,
+            Self::CheckedRemainder => Self::Remainder,
+            Self::CheckedPower => Self::Power,
+            op => op,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn is_checked(self) -> bool {
+        self.unchecked() != self
+    }
+
     /// The operator of the same comparison with its operands swapped: `a < b` is `b > a`.
     pub(crate) fn mirrored(self) -> Self {
         match self {
@@ -46,16 +85,15 @@ impl Binary {
         }
     }
 
-    /// The SQL symbol of an operator.
     /// The operator as SQL writes it.
     pub(crate) fn symbol(self) -> &'static str {
         match self {
-            Self::Add => "+",
-            Self::Subtract => "-",
-            Self::Multiply => "*",
-            Self::Divide => "/",
-            Self::Remainder => "%",
-            Self::Power => "^",
+            Self::Add | Self::CheckedAdd => "+",
+            Self::Subtract | Self::CheckedSubtract => "-",
+            Self::Multiply | Self::CheckedMultiply => "*",
+            Self::Divide | Self::CheckedDivide => "/",
+            Self::Remainder | Self::CheckedRemainder => "%",
+            Self::Power | Self::CheckedPower => "^",
             Self::Concat => "||",
             Self::Equal => "=",
             Self::NotEqual => "<>",

@@ -21,7 +21,7 @@ const MAX_CHAIN: usize = 1_000;
 
 /// How tightly operators bind, from loose to tight. Stored texts depend on this order, so it cannot change.
 ///
-/// It is that of PostgreSQL, with additions from toydb: `^` groups from the right, `!` is the factorial, and `=` binds
+/// It is that of PostgreSQL, with additions from toydb: `!` is the factorial, and `=` binds
 /// less tightly than `<`, so that `5 > 3 = TRUE` is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Precedence {
@@ -336,11 +336,15 @@ fn apply(parser: &mut Parser<'_>, left: Operand, symbol: &str, precedence: Prece
         let op = built_in(symbol).map_err(|_| Error::unsupported(format!("ANY or ALL with the operator {symbol}")))?;
         return quantified(parser, left, op);
     }
-    // The right side of `^` takes further powers, so that they group from the right.
-    let limit = if precedence == Precedence::Power { Precedence::Product } else { precedence };
     let left = left.into_expr()?;
-    let right =
-        if parser.previous().text == "^@" { widened_operand(parser, Precedence::Cast) } else { above(parser, limit) }?;
+    let right = if parser.previous().text == "^@" {
+        widened_operand(parser, Precedence::Cast)
+    } else {
+        above(parser, precedence)
+    }?;
+    if precedence == Precedence::Power && parser.at("^") {
+        return powers(parser, vec![left, right]);
+    }
     let (negated, insensitive) = (symbol.starts_with('!'), symbol.ends_with('*'));
     let name = match symbol {
         "~~" | "~~*" | "!~~" | "!~~*" => {
@@ -363,6 +367,15 @@ fn apply(parser: &mut Parser<'_>, left: Operand, symbol: &str, precedence: Prece
         },
     };
     Ok(function(name, vec![left, right]))
+}
+
+/// The rest of a chain of `^`.
+fn powers(parser: &mut Parser<'_>, mut operands: Vec<Expr>) -> Result<Expr> {
+    while parser.eat("^") {
+        operands.push(above(parser, Precedence::Power)?);
+        parser.deepen(1)?;
+    }
+    Ok(Expr::Powers(operands))
 }
 
 /// ANY, SOME or ALL of a query or an array.

@@ -122,7 +122,10 @@ impl<'q> Names<'q> {
     fn of_expr(&mut self, expr: &'q Expr) {
         match expr {
             Expr::Literal(_) | Expr::Column { .. } | Expr::NumberWord { .. } | Expr::Parameter(_) => {}
-            Expr::Unary(_, expr) | Expr::Is { expr, .. } | Expr::Cast(expr, _) => self.of_expr(expr),
+            Expr::Unary(_, expr) | Expr::Is { expr, .. } | Expr::Cast(expr, _) | Expr::OfFirstEdition(expr) => {
+                self.of_expr(expr)
+            }
+            Expr::Powers(operands) => operands.iter().for_each(|expr| self.of_expr(expr)),
             Expr::Binary(_, left, right) => {
                 self.of_expr(left);
                 self.of_expr(right);

@@ -60,6 +60,7 @@ pub(super) fn plain(body: Body) -> Query {
         offset: None,
         with_ties: false,
         locks: Vec::new(),
+        is_of_first_edition: false,
     }
 }
 
