@@ -9,8 +9,13 @@
 //! It keeps at least one row lock in each table, for which those wait who lock all rows.
 //!
 //! A rollback to a savepoint releases locks, so it also removes their reads: those only protected the writes that it undoes.
+//!
+//! The reads of a large transaction stay small in two ways. The keys that only have to exist go to a [`KeyList`]. And a transaction
+//! that has locked all rows of a table against writers validates the whole table instead of further keys and ranges. It then also
+//! conflicts with a write to another row between its snapshot and its lock.
 
 mod checks;
+mod key_list;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -18,6 +23,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use self::key_list::KeyList;
 use super::space::{self, OBJECT, SCHEMA};
 use crate::UnlockedReads;
 use crate::locks::{Entry, FEW, Index, Key, Lock, Mode};
@@ -27,6 +33,14 @@ knob! {
     /// A transaction whose locks take more bytes escalates: in a table where it has many, it locks all rows.
     MEMORY = "locks.memory", 16 << 20, at least 0
 }
+
+knob! {
+    /// Beyond this many validated reads, the keys that only have to exist go to a [`KeyList`].
+    LISTED = "locks.listed_reads", 1024, at least 0
+}
+
+/// From this many validated reads on, a read under an escalated lock validates its whole table.
+const READS_OF_WHOLE_TABLE: usize = 1 << 15;
 
 /// The memory of a lock besides its key, here and in the lock table, roughly.
 const LOCK: usize = 256;
@@ -48,6 +62,9 @@ pub struct Claims {
     locks: Vec<Lock>,
     /// The reads to validate, each as the lock that it would need. With `FOR_KEY_SHARE`, the key only has to exist.
     reads: Vec<Lock>,
+    /// Further keys that have to exist.
+    #[serde(default)]
+    existing: KeyList,
     /// The modes of each key in `locks` and in `reads`, as bits. Empty while there are few.
     keys: BTreeMap<Key, [u8; 2]>,
     /// The ranges in each of the two.
@@ -78,6 +95,7 @@ enum List {
 pub struct Mark {
     pub locks: usize,
     reads: usize,
+    existing: usize,
 }
 
 /// One run of a statement.
@@ -131,13 +149,29 @@ impl Claims {
         &self.reads
     }
 
+    pub(super) fn has_reads(&self) -> bool {
+        !self.reads.is_empty() || !self.existing.is_empty()
+    }
+
+    /// The keys that nobody may have removed when the transaction commits.
+    pub(super) fn existing(&self) -> impl Iterator<Item = &[u8]> {
+        let listed = self.reads.iter().filter(|read| read.mode == Mode::FOR_KEY_SHARE).map(|read| &*read.key);
+        listed.chain(self.existing.iter())
+    }
+
+    /// The memory that escalation does not bound, roughly.
+    pub(super) fn collected(&self) -> usize {
+        self.memory.saturating_sub(MEMORY.get()) + self.existing.memory()
+    }
+
     #[doc(hidden)]
     pub fn mark(&self) -> Mark {
-        Mark { locks: self.locks.len(), reads: self.reads.len() }
+        Mark { locks: self.locks.len(), reads: self.reads.len(), existing: self.existing.len() }
     }
 
     #[doc(hidden)]
     pub fn roll_back(&mut self, mark: Mark) {
+        self.existing.truncate(mark.existing);
         let released = self.locks.get(mark.locks..).unwrap_or_default();
         self.loaded.retain(|row| !released.iter().any(|lock| lock.covers(row)));
         for (list, all, keep) in
@@ -242,6 +276,28 @@ impl Claims {
         self.add_key(List::Reads, key, mode.min(Mode::FOR_SHARE));
     }
 
+    /// Lets the commit validate that a key, which is locked FOR KEY SHARE, is still there.
+    pub(super) fn require(&mut self, key: &[u8]) {
+        if self.reads.len() < LISTED.get() {
+            self.validate(key, Mode::FOR_KEY_SHARE);
+        } else if !self.has_key(List::Reads, key, Mode::FOR_KEY_SHARE) {
+            self.existing.insert(key);
+        }
+    }
+
+    /// Validates the whole table of a key if the reads are many, and no other transaction can write to it. Returns whether it does.
+    fn validates_table(&mut self, key: &[u8]) -> bool {
+        if self.reads.len() < READS_OF_WHOLE_TABLE || !space::is_data(key) {
+            return false;
+        }
+        let all = space::all_data(key, Mode::FOR_SHARE);
+        let is_locked = self.ranges[List::Locks as usize].contains(&all);
+        if is_locked {
+            self.add_range(List::Reads, all);
+        }
+        is_locked
+    }
+
     fn memory_limit(&self) -> usize {
         MEMORY.get().min(self.limit.unwrap_or(usize::MAX))
     }
@@ -284,7 +340,7 @@ impl Claims {
             }
         } else if space::is_data(key) {
             self.claim(key, Mode::FOR_SHARE);
-            if is_validated {
+            if is_validated && !self.validates_table(key) {
                 self.validate(key, Mode::FOR_SHARE);
             }
         }
@@ -312,7 +368,9 @@ impl Claims {
             if space::is_data(&lock.key) && !self.escalates(&lock.key, lock.mode) {
                 self.add_range(List::Locks, lock.clone());
             }
-            self.add_range(List::Reads, lock);
+            if !self.validates_table(&lock.key) {
+                self.add_range(List::Reads, lock);
+            }
         }
     }
 
@@ -321,7 +379,9 @@ impl Claims {
         if self.ranges[List::Reads as usize].iter().any(|range| range.covers(key)) {
             return Some(Mode::FOR_SHARE);
         }
-        [Mode::FOR_SHARE, Mode::FOR_KEY_SHARE].into_iter().find(|mode| self.has_key(List::Reads, key, *mode))
+        let listed =
+            [Mode::FOR_SHARE, Mode::FOR_KEY_SHARE].into_iter().find(|mode| self.has_key(List::Reads, key, *mode));
+        listed.or_else(|| self.existing.contains(key).then_some(Mode::FOR_KEY_SHARE))
     }
 
     fn escalates(&mut self, key: &[u8], mode: Mode) -> bool {
@@ -396,5 +456,22 @@ impl Claims {
             List::Locks => self.locks.push(lock),
             List::Reads => self.reads.push(lock),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reads_under_an_escalated_lock_stop_growing() {
+        let key = |number: usize| [&[crate::ROWS, 0x19, 1, 0x18], &number.to_be_bytes()[..]].concat();
+        let mut claims = Claims { limit: Some(1 << 20), ..Claims::default() };
+        for number in 0..READS_OF_WHOLE_TABLE + 1_000 {
+            claims.read_range(&(Bound::Included(key(2 * number)), Bound::Excluded(key(2 * number + 1))));
+        }
+        claims.read(&key(1 << 30), true);
+        assert_eq!(claims.reads().len(), READS_OF_WHOLE_TABLE + 1);
+        assert_eq!(claims.read_mode(&key(usize::MAX)), Some(Mode::FOR_SHARE));
     }
 }

@@ -267,6 +267,17 @@ pub trait Transaction {
     fn note(&mut self, _note: Vec<u8>) -> bool {
         false
     }
+    /// Whether a note is the last of [`Transaction::notes`].
+    #[doc(hidden)]
+    fn is_last_note(&self, _note: &[u8]) -> bool {
+        false
+    }
+    /// The bytes of memory that the transaction holds and cannot spill, roughly: its notes, its validated reads, the locks that do
+    /// not escalate, and the writes of an overlay.
+    #[doc(hidden)]
+    fn collected(&self) -> usize {
+        0
+    }
     /// The latest value of a key without versions, if the transaction runs on a store.
     fn meta(&self, _key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         Ok(None)

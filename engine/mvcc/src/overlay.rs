@@ -1,7 +1,8 @@
 //! Lets a statement write while its scans are open, as a function in a query does.
 //!
 //! The writes stay in memory, on top of a transaction that is only read. They are numbered, so each scan keeps the state at its
-//! start. They reach the transaction when the statement has succeeded. They never spill.
+//! start. They reach the transaction when the statement has succeeded. They never spill, so they count as
+//! [collected](Transaction::collected).
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell, RefMut};
@@ -10,6 +11,7 @@ use std::ops::Bound;
 use std::sync::atomic::AtomicBool;
 
 use super::cursor::Pairs;
+use super::txn::{memory_of_note, memory_of_write};
 use super::view::{Merge, Own};
 use super::{Change, Claims, Cursor, Error, Isolation, Past, Read, RowNumber, Savepoint, Scan, Transaction};
 use engine_base::check;
@@ -25,6 +27,8 @@ struct Overlay<'a> {
     keys: RefCell<BTreeMap<Vec<u8>, Vec<usize>>>,
     last_row: Cell<RowNumber>,
     notes: RefCell<Vec<Vec<u8>>>,
+    /// That of `log`, `keys` and `notes`.
+    memory: Cell<usize>,
 }
 
 /// Runs `work` in a transaction that has a [`Transaction::writer`].
@@ -72,6 +76,7 @@ impl<'a> Overlay<'a> {
             log: RefCell::default(),
             keys: RefCell::default(),
             notes: RefCell::default(),
+            memory: Cell::new(0),
             last_row: Cell::new(last_row),
         }
     }
@@ -93,6 +98,7 @@ impl<'a> Overlay<'a> {
         if let Some(mut claims) = self.base.claims().filter(|claims| claims.implicit) {
             claims.wrote(&key, change.is_none());
         }
+        self.memory.update(|bytes| bytes + memory_of_write(&key, &change));
         let mut log = self.log.borrow_mut();
         self.keys.borrow_mut().entry(key.clone()).or_default().push(log.len());
         log.push((key, change));
@@ -163,6 +169,11 @@ impl Transaction for Handle<'_> {
     }
 
     fn rollback_to(&mut self, savepoint: Savepoint) {
+        let Overlay { log, notes, memory, .. } = self.overlay;
+        let of_notes: usize = notes.borrow().iter().skip(savepoint.1).map(|note| memory_of_note(note)).sum();
+        let of_writes: usize =
+            log.borrow()[savepoint.0..].iter().map(|(key, change)| memory_of_write(key, change)).sum();
+        memory.update(|bytes| bytes - of_notes - of_writes);
         self.overlay.notes.borrow_mut().truncate(savepoint.1);
         let mut keys = self.overlay.keys.borrow_mut();
         for (key, _) in self.overlay.log.borrow_mut().drain(savepoint.0..) {
@@ -180,7 +191,17 @@ impl Transaction for Handle<'_> {
         notes
     }
 
+    fn is_last_note(&self, note: &[u8]) -> bool {
+        let Overlay { base, notes, keeps_notes, .. } = self.overlay;
+        *keeps_notes && notes.borrow().last().map_or_else(|| base.is_last_note(note), |last| last == note)
+    }
+
+    fn collected(&self) -> usize {
+        self.overlay.base.collected() + self.overlay.memory.get()
+    }
+
     fn note(&mut self, note: Vec<u8>) -> bool {
+        self.overlay.memory.update(|bytes| bytes + memory_of_note(&note));
         self.overlay.notes.borrow_mut().push(note);
         self.overlay.keeps_notes
     }

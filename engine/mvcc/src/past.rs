@@ -143,6 +143,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         assert!(savepoint == self.txn.savepoint(), "the past has no writes to undo");
     }
 
+    fn collected(&self) -> usize {
+        self.txn.collected()
+    }
+
     fn pause(&self) {
         self.reader.pause();
     }

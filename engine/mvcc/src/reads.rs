@@ -15,6 +15,21 @@ pub(super) struct Reads {
     pub keys: BTreeSet<Vec<u8>>,
     /// The end of each range by its first key. No range is empty, and no two overlap or touch.
     ranges: BTreeMap<Vec<u8>, End>,
+    #[serde(skip)]
+    bytes: KeyBytes,
+}
+
+/// The bytes of the keys, and of the first keys of the ranges. They are not serialised, so they do not count in a comparison.
+#[derive(Clone, Copy, Debug, Default)]
+struct KeyBytes {
+    keys: usize,
+    ranges: usize,
+}
+
+impl PartialEq for KeyBytes {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 /// Where a range ends. A later end is greater.
@@ -38,9 +53,20 @@ impl Reads {
         self.keys.is_empty() && self.ranges.is_empty()
     }
 
+    /// With the copy that the commit makes, roughly.
+    pub fn memory(&self) -> usize {
+        80 * self.keys.len() + 2 * self.bytes.keys + 200 * self.ranges.len() + 4 * self.bytes.ranges
+    }
+
+    pub fn clear_keys(&mut self) {
+        self.keys.clear();
+        self.bytes.keys = 0;
+    }
+
     pub fn add_key(&mut self, key: &[u8]) {
         if !self.keys.contains(key) && !self.covers(key) {
             self.keys.insert(key.to_vec());
+            self.bytes.keys += key.len();
         }
     }
 
@@ -68,8 +94,10 @@ impl Reads {
         {
             let first = first.clone();
             end = end.max(self.ranges.remove(&first).expect("the range was found just now"));
+            self.bytes.ranges = self.bytes.ranges.saturating_sub(first.len());
             start = start.min(first);
         }
+        self.bytes.ranges += start.len();
         self.ranges.insert(start, end);
     }
 

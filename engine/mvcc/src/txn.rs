@@ -35,6 +35,16 @@ knob! {
 /// The memory of a buffered write besides its key and value, roughly.
 const WRITE: usize = 192;
 
+/// The memory of a write that has not spilled, roughly.
+pub(super) fn memory_of_write(key: &[u8], value: &Change) -> usize {
+    WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len)
+}
+
+/// The memory of a note, with the copies that the commit makes of a notification, roughly.
+pub(super) fn memory_of_note(note: &[u8]) -> usize {
+    48 + 3 * note.len()
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 #[expect(clippy::unsafe_derive_deserialize, reason = "a probe only places a static in a section")]
@@ -74,6 +84,8 @@ pub struct Txn {
 struct Overflow {
     /// The memory of the writes since the last spill, roughly.
     buffered: usize,
+    /// The [memory](memory_of_note) of the notes.
+    noted: usize,
     /// See [`Txn::added_bytes`].
     added: u64,
     /// See [`Txn::within_memory`].
@@ -322,7 +334,7 @@ impl Txn {
         if let Some(value) = value.as_ref().filter(|_| super::space::is_data(&key)) {
             self.overflow.added += (key.len() + value.len()) as u64;
         }
-        self.overflow.buffered += WRITE + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
+        self.overflow.buffered += memory_of_write(&key, &value);
         // The key itself goes to the commit, which can use its spare memory.
         let (_, before) = self.undo.push_mut((key.clone(), None));
         if let Some(replaced) = self.writes.insert(key.into(), value) {
@@ -396,7 +408,7 @@ impl Txn {
         self.has_writes()
             || !self.reads.borrow().is_empty()
             || self.spilled().is_some()
-            || self.claims().is_some_and(|claims| !claims.reads().is_empty())
+            || self.claims().is_some_and(|claims| claims.has_reads())
     }
 
     /// Decides whether the transaction could commit now, see [`Store::validate`].
@@ -443,8 +455,21 @@ impl Txn {
         Savepoint(self.spilled_count() + self.undo.len(), self.notes.len())
     }
 
+    pub(super) fn note(&mut self, note: Vec<u8>) {
+        self.overflow.noted += memory_of_note(&note);
+        self.notes.push(note);
+    }
+
+    /// See [`super::Transaction::collected`].
+    #[doc(hidden)]
+    pub fn collected(&self) -> usize {
+        self.overflow.noted + self.reads.borrow().memory() + self.claims().map_or(0, |claims| claims.collected())
+    }
+
     /// Undoes all writes since the savepoint, the latest first.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
+        let freed = self.notes.iter().skip(savepoint.1).map(|note| memory_of_note(note)).sum();
+        self.overflow.noted = self.overflow.noted.saturating_sub(freed);
         if let Some(shadow) = &mut self.overflow.shadow {
             shadow.roll_back(savepoint.0);
         }
@@ -538,7 +563,7 @@ impl Txn {
         self.overflow.buffered = 0;
         self.writes.clear();
         self.undo.clear();
-        self.reads.get_mut().keys.clear();
+        self.reads.get_mut().clear_keys();
         self.check_buffer();
     }
 }

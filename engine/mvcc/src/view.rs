@@ -208,8 +208,16 @@ impl<S: Storage> Transaction for View<'_, S> {
     }
 
     fn note(&mut self, note: Vec<u8>) -> bool {
-        self.txn.notes.push(note);
+        self.txn.note(note);
         true
+    }
+
+    fn is_last_note(&self, note: &[u8]) -> bool {
+        self.txn.notes.last().is_some_and(|last| last == note)
+    }
+
+    fn collected(&self) -> usize {
+        self.txn.collected()
     }
 
     fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {

@@ -64,6 +64,8 @@ pub struct Response {
     pub(crate) may_have_temporary_tables: bool,
     /// The memory that the node keeps for the session.
     pub(crate) held_bytes: usize,
+    /// The part of that which any statement can add to, as with a notification, a savepoint or a setting.
+    pub(crate) collected_bytes: usize,
     /// It comes with the reply that opens the session.
     pub(crate) inbox: Option<Arc<Inbox>>,
     /// `None` unless step checks run.
@@ -75,11 +77,13 @@ impl Response {
     pub fn collect<D: Disk, S: Storage>(node: &mut Node<D, S>, reply: Arc<Reply>) -> Self {
         let is_checked = should_check!("a connection knows the state of its transaction");
         let rows = if let ReplyBody::Executed { output, .. } = &reply.body { size_of_output(output) } else { 0 };
-        let txn = node.session_state(reply.client).and_then(SessionState::txn);
+        let state = node.session_state(reply.client);
+        let (txn, collected_bytes) = (state.and_then(SessionState::txn), state.map_or(0, SessionState::collected));
         // Locks and the records for a rollback take about as much again as the writes.
-        let held_bytes = rows + txn.map_or(0, |txn| 2 * txn.buffered());
+        let held_bytes = rows + collected_bytes + txn.map_or(0, |txn| 2 * txn.buffered());
         Self {
             held_bytes,
+            collected_bytes,
             notices: node.take_full_notices(reply.client),
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),

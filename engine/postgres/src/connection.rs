@@ -267,6 +267,7 @@ impl Connection {
         assert_eq!(mailbox.asked.take(), Some(answered), "a response answers the last call, once");
         mailbox.held_by_node.clear();
         mailbox.held_by_node.force(response.held_bytes);
+        mailbox.collected_bytes = response.collected_bytes;
         mailbox.response = Some(response);
     }
 

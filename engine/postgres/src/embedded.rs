@@ -46,6 +46,7 @@ impl<S: Storage> Embedded<S> {
         };
         Ok(Response {
             held_bytes: 0,
+            collected_bytes: 0,
             inbox: matches!(body, ReplyBody::Connected(_)).then(|| self.0.inbox()),
             reply: Arc::new(Reply { client, request, body }),
             notices: self.0.take_full_notices(),

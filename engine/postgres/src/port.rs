@@ -61,8 +61,10 @@ pub struct Mailbox {
     pub parses_apart: bool,
     pub parsing: Option<Parsing>,
     pub memory: MemoryBudget,
-    /// What the node keeps for the session: its last reply, and the writes of its transaction.
+    /// What the node keeps for the session: its last reply, its settings, and all that its transaction holds.
     pub held_by_node: Reservation,
+    /// See [`Response::collected_bytes`].
+    pub collected_bytes: usize,
 }
 
 impl Mailbox {

@@ -287,9 +287,21 @@ impl Session {
         }
     }
 
+    /// Whether a statement may add to memory that the session already holds much of. It can always give memory back.
+    fn may_grow(&self, statement: &Statement) -> bool {
+        /// Any session may have collected this many bytes.
+        const LITTLE: usize = 64 << 10;
+        match &statement.kind {
+            Kind::Commit | Kind::Rollback | Kind::RollbackTo(_) | Kind::Release(_) => false,
+            Kind::Set(setting) if setting.value.is_none() => false,
+            _ if statement.category == Category::Write && self.status() != Status::Idle => true,
+            _ => self.port.mailbox().collected_bytes > LITTLE,
+        }
+    }
+
     /// Sends a statement to the node. With `takes_parts`, returns as soon as it has its first rows.
     async fn ask(&mut self, statement: &Statement, params: &[Value], takes_parts: bool) -> Result<Part, Failure> {
-        if statement.category == Category::Write && self.status() != Status::Idle {
+        if self.may_grow(statement) {
             self.port.mailbox().held_by_node.require_room()?;
         }
         let _tree = self.port.reserve_tree(&statement.sql)?;

@@ -9,9 +9,14 @@
 //! | a job, rows that cannot spill, a long message | seven eighths | 53200 |
 //! | a small prepared statement or portal | all | 53200 |
 //!
+//! What a transaction and its session collect, such as notifications, validated reads and notices, grows in layers that know no
+//! budget. They only keep a sum of its size. A long statement reports these sums to its [`Account`] at each checkpoint, and between
+//! statements the connection holds a reservation for them.
+//!
 //! Reservations count in whole units of 64 KiB. So a short statement never touches the shared count, and still works when the
 //! budget is used up.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -115,6 +120,21 @@ impl Reservation {
         })
     }
 
+    /// Like [`Reservation::add`], to a new total, which can also be less.
+    #[inline]
+    pub(crate) fn resize(&mut self, bytes: usize) -> Result<(), Error> {
+        if bytes >= self.counted {
+            self.bytes = self.counted;
+            return self.add(bytes - self.counted);
+        }
+        let counted = bytes / UNIT * UNIT;
+        if let Some(counts) = &self.budget.0 {
+            counts.used.fetch_sub(self.counted - counted, Relaxed);
+        }
+        (self.bytes, self.counted) = (bytes, counted);
+        Ok(())
+    }
+
     /// Adds memory that is in use already, even beyond the limit.
     pub fn force(&mut self, bytes: usize) {
         self.grow(bytes, |_| usize::MAX);
@@ -156,6 +176,25 @@ impl Drop for Reservation {
     }
 }
 
+/// Reserves what a transaction and its session collect during one statement.
+#[derive(Debug)]
+pub struct Account {
+    /// What the transaction had before the statement. Its connection has reserved that.
+    before: usize,
+    reservation: RefCell<Reservation>,
+}
+
+impl Account {
+    pub fn new(budget: &MemoryBudget, before: usize) -> Self {
+        Self { before, reservation: budget.reservation().into() }
+    }
+
+    /// Takes the present sum, and fails if the budget has no room for its growth.
+    pub(crate) fn report(&self, bytes: usize) -> Result<(), Error> {
+        self.reservation.borrow_mut().resize(bytes.saturating_sub(self.before))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -173,5 +212,16 @@ mod tests {
         assert!(budget.reservation().add(UNIT - 1).is_ok() && budget.reservation().try_add(UNIT));
         drop((large, kept));
         assert_eq!(budget.used(), 0);
+    }
+
+    #[test]
+    fn an_account_follows_its_sum_up_and_down() {
+        let budget = MemoryBudget::new(8 << 20);
+        let account = Account::new(&budget, 1 << 20);
+        for (sum, fits, used) in
+            [(3 << 20, true, 2 << 20), (9 << 20, false, 2 << 20), (2 << 20, true, 1 << 20), (0, true, 0)]
+        {
+            assert_eq!((account.report(sum).is_ok(), budget.used()), (fits, used));
+        }
     }
 }

@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::GatewayOptions;
 use super::command::Abort;
 use super::protocol::ClientId;
-use super::temporary::NoFiles;
+use super::temporary::{Accounted, NoFiles};
 use crate::mvcc::{Store, StoreWorkers, Transaction, Txn, Version, View};
 use crate::plugin::Plugins;
 use crate::sql::executor::{Rows, STEPS_PER_MILLISECOND, Spill};
@@ -248,6 +248,8 @@ impl Job {
         // The node keeps the time.
         let mut options = self.variables.options();
         options.settings.timeout = u64::MAX;
+        let files = files.map(|files| Accounted::new(files, self.place.txn()));
+        let files = files.as_ref().map(|files| files as &dyn Spill);
         let view = if self.spills { View::spilling } else { View::shared };
         let mut view = view(&replica.0, self.place.txn()).interrupted(pause, is_cancelled).with_workers(workers);
         let functions = functions(&self.plugins);

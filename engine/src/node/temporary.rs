@@ -22,8 +22,9 @@ use super::Node;
 use super::commits::SPARE_SPACE;
 use super::room::LAST_SPACE;
 use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit, Reserve};
+use crate::mvcc::Txn;
 use crate::sql::executor::{Spill, SpillFile};
-use crate::sql::memory::MemoryBudget;
+use crate::sql::memory::{Account, MemoryBudget};
 use crate::storage::Storage;
 use engine_base::latch::Latch;
 
@@ -106,6 +107,32 @@ impl<D: Disk> Spill for TemporaryFiles<D> {
 
     fn memory(&self) -> MemoryBudget {
         self.memory.clone()
+    }
+}
+
+/// The files of one job, with the account for what its transaction collects.
+pub(super) struct Accounted<'a> {
+    files: &'a dyn Spill,
+    account: Account,
+}
+
+impl<'a> Accounted<'a> {
+    pub fn new(files: &'a dyn Spill, txn: &Txn) -> Self {
+        Self { files, account: Account::new(&files.memory(), txn.collected()) }
+    }
+}
+
+impl Spill for Accounted<'_> {
+    fn create(&self) -> Result<Box<dyn SpillFile>, Error> {
+        self.files.create()
+    }
+
+    fn memory(&self) -> MemoryBudget {
+        self.files.memory()
+    }
+
+    fn account(&self) -> Option<&Account> {
+        Some(&self.account)
     }
 }
 

@@ -4,6 +4,7 @@ mod clients;
 mod commands;
 mod copying;
 mod isolation;
+mod memory;
 mod monitoring;
 mod notify;
 mod protocol;

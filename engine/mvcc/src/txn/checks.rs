@@ -69,7 +69,7 @@ impl Txn {
                     && let Some(claims) = self.claims()
                 {
                     assert!(has_lock(claims.locks(), key, mode), "{key:02x?} was read without a lock of mode {mode:?}");
-                    assert!(has_lock(claims.reads(), key, mode), "the locked read of {key:02x?} is not validated");
+                    assert!(claims.read_mode(key) >= Some(mode), "the locked read of {key:02x?} is not validated");
                 }
             }
         }

@@ -86,7 +86,7 @@ impl Txn {
         }
         if let Some(mut claims) = self.claims().filter(|_| exists) {
             claims.claim(key, Mode::FOR_KEY_SHARE);
-            claims.validate(key, Mode::FOR_KEY_SHARE);
+            claims.require(key);
         }
     }
 
@@ -106,7 +106,7 @@ impl Txn {
     #[doc(hidden)]
     pub fn existing(&self) -> Vec<Vec<u8>> {
         let Some(claims) = self.claims() else { return Vec::new() };
-        claims.reads().iter().filter(|read| read.mode == Mode::FOR_KEY_SHARE).map(|read| read.key.to_vec()).collect()
+        claims.existing().map(<[u8]>::to_vec).collect()
     }
 
     /// Whether it is certain that no write or read in memory has a conflict. This looks at what others have changed, so a long

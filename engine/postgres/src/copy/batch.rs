@@ -26,7 +26,7 @@ knob! {
 const ACTS_AT_THE_END: &str = "SELECT 1 FROM pg_catalog.pg_trigger
     WHERE tgrelid = (SELECT $1::regclass) AND NOT tgisinternal
     UNION ALL SELECT 1 FROM pg_catalog.pg_constraint
-    WHERE conrelid = (SELECT $1::regclass) AND (confrelid = conrelid OR condeferrable AND NOT condeferred)";
+    WHERE conrelid = (SELECT $1::regclass) AND (confrelid = conrelid OR contype = 'u' AND condeferrable AND NOT condeferred)";
 
 pub struct Batch {
     table: String,

@@ -1,30 +1,25 @@
 //! Foreign keys, checked at the end of each statement.
 //!
 //! References from written rows must exist by then. Rows that are deleted, or lose a referenced key, affect the rows
-//! that refer to them: an error, or further changes, which may cascade. Each round handles all changes of one table at
-//! once, so even ON UPDATE CASCADE can exchange keys.
-//!
-//! As in PostgreSQL, an action runs the code of the table that it changes as the owner of that table. Only the AFTER triggers
-//! run as the user of the statement, because they fire at its end.
+//! that refer to them: an error, or further changes, which may cascade ([`actions`]). All that waits for the end is in
+//! [`Backlog`]s, so a statement of any size needs little memory for it.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::collections::BTreeMap;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use super::write::{Change, key_detail, shown_values};
-use super::{Writing, deferred};
+use super::deferred::{self, Violations};
+use super::write::{key_detail, shown_values};
+use super::{Writing, actions};
 use crate::algebra::{Access, Binary, Expr, KeyRange, Node, Scan};
-use crate::binder::{Binder, Target};
 use crate::cache::usage::Ledger;
-use crate::catalog::{Catalog, Viewer};
+use crate::catalog::Catalog;
 use crate::error::{Error, Failure, Field, SqlState};
-use crate::executor;
-use crate::locking::claim_table;
+use crate::executor::{self, Backlog, Room};
 use crate::names::QualifiedName;
 use crate::schema::keys::{RowKey, encode_into};
-use crate::schema::{Action, Column, Event, ForeignKey, Identity, Row, Table};
+use crate::schema::{ForeignKey, Row, Table};
 use crate::types::Value;
-use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -32,91 +27,147 @@ type Result<T> = std::result::Result<T, Failure>;
 /// The most rounds of cascading changes.
 const MAX_ROUNDS: usize = 1000;
 
-/// The referring table, the foreign key, and the encoded values.
-type WantedKey = (String, String, Vec<u8>);
-type Wanted = (Arc<Table>, ForeignKey, Vec<Value>);
-
 /// The changes of a statement that foreign keys have to react to.
-#[derive(Default)]
-pub(super) struct References {
-    /// References that must exist in the end, each once.
-    wanted: BTreeMap<WantedKey, Wanted>,
-    /// Deleted and changed rows that others may refer to, before and after.
-    gone: Vec<(Arc<Table>, Row, Option<Row>)>,
-    /// Key values that disappeared and must have no references left in the end (NO ACTION and RESTRICT).
-    refused: Vec<Refused>,
-    /// New values of deferrable UNIQUE constraints, with the positions of their indexes.
-    unique: Vec<(Arc<Table>, usize, Vec<Value>)>,
+pub(super) struct References<'a> {
+    pub room: Room<'a>,
+    gone: Vec<Gone<'a>>,
+    checks: Vec<Check<'a>>,
 }
 
-/// Key values that disappeared from `parent`, to which `child` must not refer.
-struct Refused {
-    parent: Arc<Table>,
-    child: Arc<Table>,
-    /// The position of the foreign key in the child's list.
-    key: usize,
-    values: Vec<Value>,
-    /// Whether the action is RESTRICT.
-    is_strict: bool,
+/// The deleted and changed rows of one table that others may refer to.
+pub(super) struct Gone<'a> {
+    pub table: Arc<Table>,
+    /// The old row, followed by the new one if there is one. Only the columns of keys have their values.
+    rows: Backlog<'a>,
+    has_updates: bool,
 }
 
-impl References {
+impl Gone<'_> {
+    /// Whether one row may have got the key that another has lost.
+    pub fn may_exchange_keys(&self) -> bool {
+        self.has_updates && self.rows.len() > 1
+    }
+
+    /// Passes each old row and its new one to `take`.
+    pub fn each(&self, mut take: impl FnMut(&[Value], Option<&[Value]>) -> Result<()>) -> Result<()> {
+        self.rows.each(|both| {
+            let (old, new) = both.split_at(self.table.columns.len());
+            take(old, Some(new).filter(|new| !new.is_empty()))
+        })
+    }
+}
+
+/// The values for which one constraint has to hold in the end.
+struct Check<'a> {
+    table: Arc<Table>,
+    rule: Rule,
+    values: Backlog<'a>,
+}
+
+/// A number is the position of an index or a foreign key in its table.
+enum Rule {
+    /// They are new in a deferrable UNIQUE constraint.
+    Unique(usize),
+    /// They have disappeared from `parent`, and no reference to them may be left. RESTRICT is strict, and NO ACTION is not.
+    Refused { parent: Arc<Table>, key: usize, is_strict: bool },
+    /// They are new references, which must exist.
+    Wanted(usize),
+}
+
+impl Rule {
+    /// Equal for equal rules of a table. The first number is the order of the checks.
+    fn identity(&self) -> (u8, usize, bool) {
+        match *self {
+            Self::Unique(index) => (0, index, false),
+            Self::Refused { key, is_strict, .. } => (1, key, is_strict),
+            Self::Wanted(key) => (2, key, false),
+        }
+    }
+}
+
+impl<'a> References<'a> {
+    pub fn new(room: Room<'a>) -> Self {
+        Self { room, gone: Vec::new(), checks: Vec::new() }
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.wanted.is_empty() && self.gone.is_empty() && self.refused.is_empty() && self.unique.is_empty()
+        self.gone.is_empty() && self.checks.is_empty()
     }
 
-    pub fn inserted(&mut self, table: &Arc<Table>, row: &Row) {
+    pub fn inserted(&mut self, table: &Arc<Table>, row: &Row) -> Result<()> {
         if !table.indexes.is_empty() {
-            self.want_unique(table, None, row);
+            self.want_unique(table, None, row)?;
         }
-        for key in &table.foreign_keys {
-            self.want(table, key, row);
-        }
+        (0..table.foreign_keys.len()).try_for_each(|key| self.want(table, key, row))
     }
 
-    pub fn changed(&mut self, table: &Arc<Table>, old: &Row, new: &Row) {
-        self.want_unique(table, Some(old), new);
-        for key in &table.foreign_keys {
+    pub fn changed(&mut self, table: &Arc<Table>, old: &Row, new: &Row) -> Result<()> {
+        self.want_unique(table, Some(old), new)?;
+        for (position, key) in table.foreign_keys.iter().enumerate() {
             if key.columns.iter().any(|&column| old[column] != new[column]) {
-                self.want(table, key, new);
+                self.want(table, position, new)?;
             }
         }
+        Ok(())
     }
 
     /// A row was deleted, or changed to `new`.
-    pub fn removed(&mut self, table: &Arc<Table>, old: Row, new: Option<Row>) {
+    pub fn removed(&mut self, table: &Arc<Table>, old: Row, new: Option<Row>) -> Result<()> {
         // Only keys can be referred to. An update of other columns needs no memory for its rows.
-        let keeps_keys = |new: &Row| {
-            let unique = table.indexes.iter().filter(|index| index.unique).flat_map(|index| &index.columns);
-            unique.map(|by| &by.column).chain(&table.primary_key).all(|&column| old[column] == new[column])
-        };
-        if !table.referenced_by.is_empty() && !new.as_ref().is_some_and(keeps_keys) {
-            self.gone.push((Arc::clone(table), old, new));
+        let unique = table.indexes.iter().filter(|index| index.unique).flat_map(|index| &index.columns);
+        let of_keys = unique.map(|by| &by.column).chain(&table.primary_key);
+        let keeps_keys = |new: &Row| of_keys.clone().all(|&column| old[column] == new[column]);
+        if table.referenced_by.is_empty() || new.as_ref().is_some_and(keeps_keys) {
+            return Ok(());
         }
+        let at = self.gone.iter().position(|gone| gone.table.id == table.id).unwrap_or_else(|| {
+            self.gone.push(Gone { table: Arc::clone(table), rows: Backlog::new(self.room), has_updates: false });
+            self.gone.len() - 1
+        });
+        self.gone[at].has_updates |= new.is_some();
+        let values = old.into_iter().enumerate().chain(new.into_iter().flat_map(|new| new.into_iter().enumerate()));
+        let is_of_key = |column: usize| of_keys.clone().any(|&of_key| of_key == column);
+        self.gone[at].rows.push(values.map(|(column, value)| is_of_key(column).then_some(value).into()).collect())
     }
 
-    fn want_unique(&mut self, table: &Arc<Table>, old: Option<&Row>, new: &Row) {
+    fn want_unique(&mut self, table: &Arc<Table>, old: Option<&Row>, new: &Row) -> Result<()> {
         for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.constraint && !index.unique)
         {
             let values = |row: &Row| index.columns.iter().map(|by| row[by.column].clone()).collect::<Vec<_>>();
             if old.map(values) != Some(values(new)) {
-                self.unique.push((Arc::clone(table), position, values(new)));
+                self.add(table, Rule::Unique(position), values(new))?;
             }
         }
+        Ok(())
     }
 
-    /// Requires that the row's reference exists in the end.
-    fn want(&mut self, table: &Arc<Table>, key: &ForeignKey, row: &Row) {
+    /// Requires that the row's reference in the foreign key at a position exists in the end.
+    pub fn want(&mut self, table: &Arc<Table>, position: usize, row: &Row) -> Result<()> {
+        let key = &table.foreign_keys[position];
         let values: Vec<Value> = key.columns.iter().map(|&column| row[column].clone()).collect();
-        if !refers(table, key, &values) {
-            return;
-        }
-        let mut encoded = Vec::new();
-        for value in &values {
-            encode_into(&mut encoded, value, false);
-        }
-        let entry = (Arc::clone(table), key.clone(), values);
-        self.wanted.insert((table.name.clone(), key.name.clone(), encoded), entry);
+        if refers(table, key, &values) { self.add(table, Rule::Wanted(position), values) } else { Ok(()) }
+    }
+
+    /// Requires that no row of `child` has these values in the foreign key at a position in the end.
+    pub fn refuse(
+        &mut self,
+        parent: &Arc<Table>,
+        child: &Arc<Table>,
+        key: usize,
+        is_strict: bool,
+        values: Row,
+    ) -> Result<()> {
+        self.add(child, Rule::Refused { parent: Arc::clone(parent), key, is_strict }, values)
+    }
+
+    fn add(&mut self, table: &Arc<Table>, rule: Rule, values: Row) -> Result<()> {
+        let is_same = |check: &Check<'_>| check.table.id == table.id && check.rule.identity() == rule.identity();
+        let at = self.checks.iter().position(is_same).unwrap_or_else(|| {
+            self.checks.push(Check { table: Arc::clone(table), rule, values: Backlog::new(self.room) });
+            self.checks.len() - 1
+        });
+        let all = &mut self.checks[at].values;
+        if all.last() == Some(&values) { Ok(()) } else { all.push(values) }
     }
 
     /// Applies cascading changes until there are none, then checks all references.
@@ -128,224 +179,92 @@ impl References {
                 let message = format!("foreign key actions cascade through more than {MAX_ROUNDS} rounds");
                 return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
             }
-            Self::round(writing)?;
+            let gone = writing.references.gone.remove(0);
+            actions::round(&gone, writing)?;
         }
-        for (table, index, values) in &writing.references.unique {
-            let index = &table.indexes[*index];
-            if let Some(error) = deferred::duplicate(table, index, values, writing.txn, writing.viewer)? {
-                deferred::postpone(table, &index.name, values, error, writing.txn, writing.viewer)?;
-            }
-        }
-        for Refused { parent, child, key, values, is_strict } in &writing.references.refused {
-            let key = &child.foreign_keys[*key];
-            // The rows that referred to the values may be gone or changed. NO ACTION also lets another row take the values over.
-            if (*is_strict || !has_key(parent, &key.referenced, values, writing.txn)?)
-                && !matching(child, &key.columns, values, writing.txn, writing.environment.ledger())?.is_empty()
-            {
-                let error =
-                    still_referred_to(parent, child, key, values, writing.viewer.may_read(parent, writing.txn)?);
-                if *is_strict {
-                    return Err(error);
-                }
-                deferred::postpone(child, &key.name, values, error, writing.txn, writing.viewer)?;
-            }
-        }
-        for (table, key, values) in writing.references.wanted.values() {
-            let is_deferred = deferred::is_deferred(table, &key.name, writing.txn)?;
-            if let Some(error) = dangling(table, key, values, is_deferred, writing.txn, writing.viewer)? {
-                deferred::postpone(table, &key.name, values, error, writing.txn, writing.viewer)?;
-            }
-        }
-        Ok(())
+        let mut checks = std::mem::take(&mut writing.references.checks);
+        checks.sort_by(|a, b| a.order().cmp(&b.order()));
+        checks.iter().try_for_each(|check| check.run(writing))
+    }
+}
+
+impl Check<'_> {
+    /// New references are checked by the names of their constraints, and the rest in the order of the writes.
+    fn order(&self) -> (u8, Option<(&str, &str)>) {
+        let names = matches!(self.rule, Rule::Wanted(_)).then(|| (&*self.table.name, self.constraint()));
+        (self.rule.identity().0, names)
     }
 
-    /// Takes all deleted and changed rows of one table, and applies the consequences to the tables that refer to it.
-    fn round(writing: &mut Writing<'_>) -> Result<()> {
-        let parent = Arc::clone(&writing.references.gone[0].0);
-        let (gone, rest) =
-            std::mem::take(&mut writing.references.gone).into_iter().partition(|(table, _, _)| table.id == parent.id);
-        writing.references.gone = rest;
-        let gone: Vec<(Arc<Table>, Row, Option<Row>)> = gone;
-        for name in parent.children() {
-            let child = Catalog::new(&*writing.txn).table(&name)?.ok_or_else(|| missing_table(&name))?;
-            writing.owner = None;
-            let mut consequences = Consequences { target: None, rows: BTreeMap::new() };
-            for (position, key) in child.foreign_keys.iter().enumerate() {
-                if key.table == parent.name {
-                    Self::consequences(&parent, &child, position, &gone, &mut consequences, writing)?;
-                }
-            }
-            let Consequences { target: Some(target), rows } = consequences else { continue };
-
-            let columns: BTreeSet<usize> = rows.values().flat_map(|row| &row.assigned).copied().collect();
-            let columns = Vec::from_iter(columns);
-            for event in [Event::Update, Event::Delete] {
-                if rows.values().any(|row| row.new.is_some() == (event == Event::Update)) {
-                    writing.begin(&target, event, &columns)?;
-                }
-            }
-            let mut changes: Vec<(Change, Vec<usize>)> = Vec::with_capacity(rows.len());
-            for (row_key, Consequence { old, new, causes, assigned, defaults }) in rows {
-                // A trigger can skip or undo the action, and leave a reference to nothing. So can a generated column, in a
-                // foreign key that an earlier version has accepted.
-                let keys = causes.iter().map(|&position| &child.foreign_keys[position]);
-                for key in keys.filter(|key| target.triggers.is_some() || child.sets_generated(key).is_some()) {
-                    writing.references.want(&child, key, &old);
-                }
-                if let Some(new) = &new {
-                    // The default reference must exist too, and may be the very row that was deleted.
-                    for position in defaults {
-                        writing.references.want(&child, &child.foreign_keys[position], new);
-                    }
-                }
-                changes.push((Change { key: row_key, old: Some(old), new }, assigned));
-            }
-            claim_table(writing.txn, &child, Mode::RowExclusive);
-            if target.triggers.is_none() {
-                writing.write_all(&target, changes.into_iter().map(|(change, _)| change).collect())?;
-                continue;
-            }
-            for (change, assigned) in changes {
-                // A row trigger for UPDATE OF a column fires only for the rows in which an action assigns that column.
-                let is_update = change.new.is_some();
-                if is_update {
-                    writing.before_statement(&target, Event::Update, &assigned)?;
-                }
-                writing.write(&target, change)?;
-                if is_update {
-                    writing.before_statement(&target, Event::Update, &columns)?;
-                }
-            }
+    fn constraint(&self) -> &str {
+        match self.rule {
+            Rule::Unique(index) => &self.table.indexes[index].name,
+            Rule::Refused { key, .. } | Rule::Wanted(key) => &self.table.foreign_keys[key].name,
         }
-        writing.owner = None;
-        Ok(())
     }
 
-    /// Collects the changes that one foreign key requires in the child's rows.
-    fn consequences(
-        parent: &Arc<Table>,
-        child: &Arc<Table>,
-        position: usize,
-        gone: &[(Arc<Table>, Row, Option<Row>)],
-        consequences: &mut Consequences,
-        writing: &mut Writing<'_>,
-    ) -> Result<()> {
-        let key = &child.foreign_keys[position];
-        let values_of =
-            |row: &Row| -> Vec<Value> { key.referenced.iter().map(|&column| row[column].clone()).collect() };
-        let mut seen: BTreeSet<RowKey> = BTreeSet::new();
-        let mut defaults: Vec<Expr> = Vec::new();
-        for (_, old, new) in gone {
-            let values = values_of(old);
-            let after = new.as_ref().map(values_of);
-            // The key did not change, or nothing could refer to it.
-            if after.as_ref() == Some(&values) || values.iter().any(|value| matches!(value, Value::Null)) {
-                continue;
-            }
-            let action = if after.is_some() { key.on_update } else { key.on_delete };
-            if action == Action::Refuse {
-                let (parent, child) = (Arc::clone(parent), Arc::clone(child));
-                writing.references.refused.push(Refused {
-                    parent,
-                    child: Arc::clone(&child),
-                    is_strict: child.options(&key.name).restricts[usize::from(after.is_some())],
-                    key: position,
-                    values,
-                });
-                continue;
-            }
-            for (row_key, old) in matching(child, &key.columns, &values, &*writing.txn, writing.environment.ledger())? {
-                if !seen.insert(row_key.clone()) {
-                    continue;
+    fn run(&self, writing: &mut Writing<'_>) -> Result<()> {
+        let (table, viewer) = (&*self.table, writing.viewer);
+        let may_wait = !matches!(self.rule, Rule::Refused { is_strict: true, .. });
+        let is_deferred = may_wait && deferred::is_deferred(table, self.constraint(), writing.txn)?;
+        let mut violations = Violations::new(table, self.constraint(), is_deferred);
+        match &self.rule {
+            Rule::Unique(index) => self.values.each(|values| {
+                writing.checkpoint()?;
+                let Some(error) = deferred::duplicate(table, &table.indexes[*index], values, writing.txn, viewer)?
+                else {
+                    return Ok(());
+                };
+                violations.add(values, writing, |_| Ok(error))
+            })?,
+            Rule::Refused { parent, key, is_strict } => self.values.each(|values| {
+                writing.checkpoint()?;
+                let key = &table.foreign_keys[*key];
+                // The rows that referred to the values may be gone or changed. NO ACTION also lets another row take the values over.
+                if (*is_strict || !has_key(parent, &key.referenced, values, writing.txn)?)
+                    && nth_matching(0, table, &key.columns, values, writing.txn, writing.environment.ledger())?
+                        .is_some()
+                {
+                    let error = |txn: &dyn Transaction| {
+                        Ok(still_referred_to(parent, table, key, values, viewer.may_read(parent, txn)?))
+                    };
+                    violations.add(values, writing, error)?;
                 }
-                if consequences.target.is_none() {
-                    consequences.target = Some(target_of(child, writing)?);
-                }
-                let row = consequences.rows.entry(row_key).or_insert_with(|| Consequence::none(old));
-                row.causes.push(position);
-                // Once one foreign key deletes the row, the actions of others no longer matter.
-                let Some(new) = &mut row.new else { continue };
-                if action != Action::Cascade || after.is_some() {
-                    row.assigned.extend(&key.columns);
-                }
-                match (action, &after) {
-                    (Action::Refuse, _) => unreachable!("it has no consequences"),
-                    (Action::Cascade, None) => row.new = None,
-                    (Action::Cascade, Some(after)) => {
-                        for (&column, value) in key.columns.iter().zip(after) {
-                            // The referring column may be narrower.
-                            new[column] = value.clone().cast(child.columns[column].datatype)?;
-                            if new[column] != row.old[column] {
-                                check_settable(&child.columns[column], key)?;
-                            }
+                Ok(())
+            })?,
+            Rule::Wanted(key) => {
+                let key = &table.foreign_keys[*key];
+                let parent = parent_of(key, writing.txn)?;
+                for part in self.values.parts() {
+                    for values in distinct(&part?) {
+                        writing.checkpoint()?;
+                        if dangles(table, key, &parent, values, is_deferred, writing.txn)? {
+                            let error = |txn: &dyn Transaction| {
+                                Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))
+                            };
+                            violations.add(values, writing, error)?;
                         }
                     }
-                    (Action::SetNull, _) => key.columns.iter().for_each(|&column| new[column] = Value::Null),
-                    (Action::SetDefault, _) => {
-                        if defaults.is_empty() {
-                            let columns = key.columns.iter();
-                            defaults =
-                                bind(writing, |binder| columns.map(|&at| binder.default_of(child, at)).collect())?;
-                        }
-                        let context = writing.context();
-                        for (&column, default) in key.columns.iter().zip(&defaults) {
-                            new[column] = executor::evaluate(default, &[], &context)?;
-                        }
-                        row.defaults.push(position);
-                    }
                 }
             }
         }
-        Ok(())
+        violations.note(writing)
     }
 }
 
-/// The changes that all foreign keys from one child to one parent require. They are applied together, because one may
-/// free a unique value that another one needs.
-struct Consequences {
-    /// The child with its constraints. Bound only if some row changes.
-    target: Option<Target>,
-    rows: BTreeMap<RowKey, Consequence>,
-}
-
-struct Consequence {
-    old: Row,
-    /// `None` if the row is deleted.
-    new: Option<Row>,
-    /// The foreign keys whose referenced rows are gone. The others may be NOT VALID, and have referred to nothing before.
-    causes: Vec<usize>,
-    /// The columns that the actions assign.
-    assigned: Vec<usize>,
-    /// The foreign keys that were set to their defaults, whose references have to be checked.
-    defaults: Vec<usize>,
-}
-
-impl Consequence {
-    fn none(old: Row) -> Self {
-        Self { new: Some(old.clone()), old, causes: Vec::new(), assigned: Vec::new(), defaults: Vec::new() }
+/// Each list of values once, in the order of keys, in which lookups are fastest.
+fn distinct(all: &[Row]) -> Vec<&Row> {
+    if all.len() < 2 {
+        return all.iter().collect();
     }
-}
-
-/// Fails for an identity column that takes no values but its own.
-fn check_settable(column: &Column, key: &ForeignKey) -> Result<()> {
-    if column.details.identity != Some(Identity::Always) {
-        return Ok(());
-    }
-    let message =
-        format!("foreign key {:?} cannot change column {:?}, which is GENERATED ALWAYS", key.name, column.name);
-    Err(Error::new(SqlState::GENERATED_ALWAYS, message).with_hint("use SET GENERATED BY DEFAULT").into())
-}
-
-/// Lets the statement act as the owner of a table, and binds the table's constraints for a cascading change.
-fn target_of(table: &Arc<Table>, writing: &mut Writing<'_>) -> Result<Target> {
-    let owner = Catalog::new(&*writing.txn).properties(table.id)?.owner;
-    writing.owner = Some(Box::new(writing.environment.variables_of(owner)));
-    bind(writing, |binder| binder.written(Arc::clone(table)))
-}
-
-fn bind<T>(writing: &Writing<'_>, bind: impl FnOnce(&Binder<'_>) -> Result<T>) -> Result<T> {
-    let environment = writing.acting();
-    bind(&Binder::within(&Catalog::of_session(&*writing.txn, environment.variables), environment, &[]))
+    let encoded = |values: &Row| {
+        let mut encoded = Vec::new();
+        for value in values {
+            encode_into(&mut encoded, value, false);
+        }
+        encoded
+    };
+    let by_key: BTreeMap<Vec<u8>, &Row> = all.iter().map(|values| (encoded(values), values)).collect();
+    by_key.into_values().collect()
 }
 
 /// Whether values of a foreign key need a row. One NULL is enough to need none, but MATCH FULL asks for all.
@@ -354,24 +273,26 @@ pub(crate) fn refers(table: &Table, key: &ForeignKey, values: &[Value]) -> bool 
         || table.options(&key.name).matches_fully && values.iter().any(|value| *value != Value::Null)
 }
 
-/// The error if a row has these values in a foreign key, and they refer to nothing. A deferred check does not look for
+pub(super) fn parent_of(key: &ForeignKey, txn: &dyn Transaction) -> Result<Arc<Table>> {
+    Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))
+}
+
+/// Whether a row has these values in a foreign key, and they refer to nothing. A deferred check does not look for
 /// the row yet, because that would lock its table against other inserts.
-pub(super) fn dangling(
+pub(super) fn dangles(
     table: &Table,
     key: &ForeignKey,
+    parent: &Table,
     values: &[Value],
     is_deferred: bool,
     txn: &dyn Transaction,
-    viewer: Viewer<'_>,
-) -> Result<Option<Failure>> {
-    let parent = Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))?;
+) -> Result<bool> {
     // The row that made this reference may itself have been changed or deleted since.
-    let dangles = !has_key(&parent, &key.referenced, values, txn)?
-        && (is_deferred || !matching(table, &key.columns, values, txn, None)?.is_empty());
-    dangles.then(|| Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))).transpose()
+    Ok(!has_key(parent, &key.referenced, values, txn)?
+        && (is_deferred || nth_matching(0, table, &key.columns, values, txn, None)?.is_some()))
 }
 
-fn missing_table(name: &QualifiedName) -> Failure {
+pub(super) fn missing_table(name: &QualifiedName) -> Failure {
     Error::new(SqlState::INTERNAL_ERROR, format!("a foreign key refers to table {name:?}, which does not exist")).into()
 }
 
@@ -441,15 +362,37 @@ pub(crate) fn constraint_key(table: &Table, columns: &[usize], values: &[Value])
     Err(Error::new(SqlState::INTERNAL_ERROR, message).into())
 }
 
-/// The rows with these values in `columns`, read for a constraint. Uses the primary key or an index that starts with
-/// these columns in any order, else a full scan.
-pub(crate) fn matching(
+/// One of the rows of [`matching`], counted from 0.
+pub(super) fn nth_matching(
+    mut number: usize,
     table: &Table,
     columns: &[usize],
     values: &[Value],
     txn: &dyn Transaction,
     ledger: Option<&Ledger>,
-) -> Result<Vec<(RowKey, Row)>> {
+) -> Result<Option<Row>> {
+    let mut found = None;
+    matching(table, columns, values, txn, ledger, &mut |row| {
+        if number == 0 {
+            found = Some(row);
+            return Ok(ControlFlow::Break(()));
+        }
+        number -= 1;
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(found)
+}
+
+/// Passes the rows with these values in `columns` to `take`, each with its key as a last column. It reads for a constraint, and
+/// uses the primary key or an index that starts with these columns in any order, else a full scan.
+pub(super) fn matching(
+    table: &Table,
+    columns: &[usize],
+    values: &[Value],
+    txn: &dyn Transaction,
+    ledger: Option<&Ledger>,
+    take: &mut dyn FnMut(Row) -> Result<ControlFlow<()>>,
+) -> Result<()> {
     let width = table.columns.len();
     let equal = |(&column, value): (&usize, &Value)| {
         let (left, right) = (Box::new(Expr::Column(column)), Box::new(Expr::Constant(value.clone())));
@@ -482,12 +425,14 @@ pub(crate) fn matching(
     };
     let node = Node::Scan(Box::new(scan));
     let context = executor::Context::new(txn, &[]).with_read(Read::Constraint).with_ledger(ledger);
-    let rows = executor::open(&node, &context)?.collect()?;
-    rows.into_iter()
-        .map(|mut row| {
-            let key = RowKey::from_value(&row[width])?;
-            row.truncate(width);
-            Ok((key, row))
-        })
-        .collect()
+    let (mut source, mut rows) = (executor::open(&node, &context)?, Vec::new());
+    while let Some(batch) = source.next_batch()? {
+        batch.into_rows(&mut rows);
+        for row in rows.drain(..) {
+            if take(row)?.is_break() {
+                return Ok(());
+            }
+        }
+    }
+    Ok(())
 }

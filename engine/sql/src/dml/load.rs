@@ -45,7 +45,7 @@ fn write(target: &Target, row: Row, writing: &mut Writing<'_>) -> Result<u64> {
     }
     let row = writing.check_row(target, Event::Insert, row)?;
     writing.put_plain(&target.table, &row)?;
-    writing.references.inserted(&target.table, &row);
+    writing.references.inserted(&target.table, &row)?;
     writing.counter.of(&target.table).inserted += 1;
     Ok(1)
 }

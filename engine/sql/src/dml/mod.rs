@@ -7,6 +7,7 @@
 //! keys are checked last ([`foreign`]). Reads that a constraint depends on are validated at commit under every
 //! isolation level.
 
+mod actions;
 pub(crate) mod deferred;
 mod foreign;
 pub(crate) mod hidden;
@@ -24,9 +25,10 @@ use std::sync::Arc;
 use crate::algebra::{Expr, Node};
 use crate::binder::{Assignments, Delete, Insert, OnConflict, Returning, Target, Update};
 use crate::error::{Error, Failure, SqlState};
-use crate::executor::{self, Memos};
+use crate::executor::{self, Memos, size_of_row};
 use crate::functions::Function;
 use crate::locking::await_removal;
+use crate::memory::Reservation;
 use crate::schema::keys::RowKey;
 use crate::schema::{Event, Row, Table};
 use crate::types::Value;
@@ -95,6 +97,9 @@ pub(crate) struct Written {
     pub rows: Vec<Row>,
 }
 
+/// RETURNING is evaluated for this many written rows at once. Its results are often smaller than these.
+const RETURNED_AT_ONCE: usize = 1024;
+
 /// The rows for RETURNING.
 struct Returned<'r> {
     exprs: Option<&'r [Expr]>,
@@ -103,6 +108,8 @@ struct Returned<'r> {
     /// Written rows that it has not seen yet.
     written: Vec<Row>,
     results: Vec<Row>,
+    /// That of `results`.
+    memory: Reservation,
     /// Whether it has a volatile function, which must see each row before the next one is written.
     is_eager: bool,
     memos: Memos,
@@ -118,6 +125,7 @@ impl<'r> Returned<'r> {
             start: writing.start_of(returning),
             written: Vec::new(),
             results: Vec::new(),
+            memory: writing.environment.reservation(),
             is_eager,
             memos: Memos::default(),
         }
@@ -125,7 +133,12 @@ impl<'r> Returned<'r> {
 
     fn add(&mut self, row: impl FnOnce() -> Row, writing: &Writing<'_>) -> Result<()> {
         self.written.extend(self.exprs.map(|_| row()));
-        if self.is_eager { self.evaluate(writing) } else { Ok(()) }
+        self.catch_up(writing)
+    }
+
+    /// Evaluates the written rows if they cannot wait, or are many.
+    fn catch_up(&mut self, writing: &Writing<'_>) -> Result<()> {
+        if self.is_eager || self.written.len() >= RETURNED_AT_ONCE { self.evaluate(writing) } else { Ok(()) }
     }
 
     fn evaluate(&mut self, writing: &Writing<'_>) -> Result<()> {
@@ -134,7 +147,9 @@ impl<'r> Returned<'r> {
             self.memos.lend(context, || {
                 for row in self.written.drain(..) {
                     let result = exprs.iter().map(|expr| executor::evaluate(expr, &row, context));
-                    self.results.push(result.collect::<Result<_>>()?);
+                    let result: Row = result.collect::<Result<_>>()?;
+                    self.memory.add(size_of_row(&result))?;
+                    self.results.push(result);
                 }
                 Ok(())
             })
@@ -204,7 +219,7 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             Some(_) => put_row(&target.table, &row, writing.txn, writing.viewer)?,
             None => writing.put_plain(&target.table, &row)?,
         };
-        writing.references.inserted(&target.table, &row);
+        writing.references.inserted(&target.table, &row)?;
         writing.counter.of(&target.table).inserted += 1;
         if target.triggers.is_some() {
             writing.after_row(&target.table, &[None, Some(row.clone())])?;
@@ -312,6 +327,7 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
             remove_old(&target.table, &changes, writing.txn)?;
         }
         add_new(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
+        returned.catch_up(writing)?;
     }
     writing.counter.of(&target.table).updated += count as u64;
     returned.finish(count, writing)
@@ -378,6 +394,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
         }
         count += changes.len();
         apply(&target.table, changes, writing.txn, &mut writing.references, writing.viewer)?;
+        returned.catch_up(writing)?;
     }
     writing.counter.of(&target.table).deleted += count as u64;
     returned.finish(count, writing)

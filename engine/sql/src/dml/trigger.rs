@@ -1,14 +1,15 @@
 //! Fires triggers.
 //!
 //! BEFORE triggers run at once. AFTER triggers wait in a queue until the statement has written all rows, and its foreign keys have
-//! had their effects. The queue is in memory.
+//! had their effects. The queue is a [`Backlog`]. Transition tables stay in memory, and count in that of the host.
 
 use std::sync::Arc;
 
 use super::{Result, Writing};
 use crate::binder::{Armed, Reaction, Target, Triggers};
-use crate::executor;
+use crate::executor::{self, Backlog, Room, size_of_row};
 use crate::functions::routine::{Firing, TransitionTable, Variable};
+use crate::memory::Reservation;
 use crate::schema::{Event, Row, Table, Trigger, Type};
 use crate::system;
 use crate::types::{DataType, Value};
@@ -16,13 +17,28 @@ use crate::types::{DataType, Value};
 /// The old row and the new one.
 pub(super) type Pair = [Option<Row>; 2];
 
-#[derive(Default)]
-pub(super) struct Queue {
+pub(super) struct Queue<'a> {
     groups: Vec<Group>,
     /// How many groups have their statement triggers in `pending`.
     ended: usize,
-    /// The positions of a group and of its trigger, and the rows.
-    pending: Vec<(usize, usize, Pair)>,
+    /// See [`pack`].
+    pending: Backlog<'a>,
+}
+
+/// The positions of a group and of its trigger, the width of the old row, whether there is a new one, and the values of both.
+fn pack(group: usize, trigger: usize, [old, new]: &Pair) -> Row {
+    let number = |number: usize| Value::Integer(number as i64);
+    let head = [number(group), number(trigger), old.as_ref().map(|old| number(old.len())).into(), new.is_some().into()];
+    head.into_iter().chain(old.iter().chain(new).flatten().cloned()).collect()
+}
+
+fn unpack(packed: &[Value]) -> (usize, usize, Pair) {
+    let [Value::Integer(group), Value::Integer(trigger), width, Value::Boolean(has_new), values @ ..] = packed else {
+        unreachable!("`pack` has made the row")
+    };
+    let width = if let Value::Integer(width) = width { Some(*width as usize) } else { None };
+    let (old, new) = values.split_at(width.unwrap_or(0));
+    (*group as usize, *trigger as usize, [width.map(|_| old.to_vec()), has_new.then(|| new.to_vec())])
 }
 
 /// The writes of one kind to one table.
@@ -33,9 +49,15 @@ struct Group {
     columns: Vec<usize>,
     /// The old and the new rows, if a trigger has a transition table for them.
     rows: [Arc<Vec<Row>>; 2],
+    /// That of `rows`.
+    memory: Reservation,
 }
 
-impl Queue {
+impl<'a> Queue<'a> {
+    pub fn new(room: Room<'a>) -> Self {
+        Self { groups: Vec::new(), ended: 0, pending: Backlog::new(room) }
+    }
+
     fn group(&self, table: &Table, event: Event) -> Option<usize> {
         self.groups.iter().position(|group| group.triggers.table.id == table.id && group.event == event)
     }
@@ -124,7 +146,8 @@ impl Writing<'_> {
             self.queue.groups[group].columns = columns;
             return Ok(());
         }
-        self.queue.groups.push(Group { triggers, event, columns, rows: Default::default() });
+        let memory = self.environment.reservation();
+        self.queue.groups.push(Group { triggers, event, columns, rows: Default::default(), memory });
         self.fire_before(self.queue.groups.len() - 1, false, &mut [None, None]).map(drop)
     }
 
@@ -162,8 +185,11 @@ impl Writing<'_> {
         let Some(at) = self.queue.group_of_row(table, rows) else { return Ok(()) };
         let group = &mut self.queue.groups[at];
         for (side, row) in rows.iter().enumerate() {
-            if group.triggers.all.iter().any(|armed| armed.trigger.transition_tables[side].is_some()) {
-                Arc::make_mut(&mut group.rows[side]).extend(row.as_ref().map(|row| visible(table, row)));
+            if let Some(row) = row
+                && group.triggers.all.iter().any(|armed| armed.trigger.transition_tables[side].is_some())
+            {
+                group.memory.add(size_of_row(row))?;
+                Arc::make_mut(&mut group.rows[side]).push(visible(table, row));
             }
         }
         self.enqueue(at, true, rows)
@@ -178,15 +204,17 @@ impl Writing<'_> {
     fn enqueue(&mut self, group: usize, is_for_each_row: bool, rows: &Pair) -> Result<()> {
         for trigger in self.queue.groups[group].due(false, is_for_each_row) {
             if self.applies(group, trigger, rows)? {
-                self.queue.pending.push((group, trigger, rows.clone()));
+                self.queue.pending.push(pack(group, trigger, rows))?;
             }
         }
         Ok(())
     }
 
     pub(super) fn fire_queued(&mut self) -> Result<()> {
-        let mut pending = std::mem::take(&mut self.queue.pending).into_iter();
-        pending.try_for_each(|(group, trigger, mut rows)| self.fire(group, trigger, &mut rows).map(drop))
+        self.queue.pending.take().each(|packed| {
+            let (group, trigger, mut rows) = unpack(packed);
+            self.fire(group, trigger, &mut rows).map(drop)
+        })
     }
 
     /// Evaluates WHEN.

@@ -276,7 +276,7 @@ pub(super) fn apply(
     table: &std::sync::Arc<Table>,
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
-    references: &mut References,
+    references: &mut References<'_>,
     viewer: Viewer<'_>,
 ) -> Result<Option<RowKey>> {
     remove_old(table, &changes, txn)?;
@@ -325,14 +325,14 @@ pub(super) fn add_new(
     table: &std::sync::Arc<Table>,
     changes: Vec<Change>,
     txn: &mut dyn Transaction,
-    references: &mut References,
+    references: &mut References<'_>,
     viewer: Viewer<'_>,
 ) -> Result<Option<RowKey>> {
     let mut last = None;
     for Change { key, old, new } in changes {
         let Some(new) = new else {
             if let Some(old) = old {
-                references.removed(table, old, None);
+                references.removed(table, old, None)?;
             }
             continue;
         };
@@ -351,10 +351,10 @@ pub(super) fn add_new(
             _ => last = Some(put_row(table, &new, txn, viewer)?),
         }
         match old {
-            None => references.inserted(table, &new),
+            None => references.inserted(table, &new)?,
             Some(old) => {
-                references.changed(table, &old, &new);
-                references.removed(table, old, Some(new));
+                references.changed(table, &old, &new)?;
+                references.removed(table, old, Some(new))?;
             }
         }
     }

@@ -20,7 +20,7 @@ use crate::algebra::{Expr, Node};
 use crate::binder::{Returning, Target};
 use crate::catalog::{Catalog, Viewer};
 use crate::error::{Error, SqlState, fail};
-use crate::executor::{self, Spool};
+use crate::executor::{self, Room, Spool};
 use crate::functions::Function;
 use crate::functions::environment::Environment;
 use crate::locking::claim_table;
@@ -64,13 +64,14 @@ pub(crate) struct Writing<'a> {
     pub(super) start_of_checks: Option<Past>,
     /// The tables of an interleaved statement, whose definitions must not change.
     tables: Vec<Arc<Table>>,
-    pub(super) references: References,
-    pub(super) queue: Queue,
+    pub(super) references: References<'a>,
+    pub(super) queue: Queue<'a>,
     pub(super) counter: WriteCounter<'a>,
 }
 
 impl<'a> Writing<'a> {
     pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
+        let room = Room::new(txn, environment);
         Self {
             txn,
             reader: None,
@@ -84,8 +85,8 @@ impl<'a> Writing<'a> {
             start: None,
             start_of_checks: None,
             tables: Vec::new(),
-            references: References::default(),
-            queue: Queue::default(),
+            references: References::new(room),
+            queue: Queue::new(room),
             counter: WriteCounter::new(environment.ledger()),
         }
     }
@@ -225,6 +226,7 @@ impl<'a> Writing<'a> {
     /// [`check_row_for`], where only a volatile function sees the writes of the statement. The policies come first.
     #[inline]
     pub(super) fn check_row(&mut self, target: &Target, event: Event, mut row: Row) -> Result<Row> {
+        self.environment.report_collected(self.txn)?;
         if target.policies.is_some() {
             self.admit_new(target, event, &mut row)?;
         }
@@ -332,6 +334,11 @@ impl<'a> Writing<'a> {
         let stored = table.decode_row(&bytes)?;
         // A row that is older than an index lacks its computed columns, but an index-only scan takes them from the entry.
         Ok(stored.iter().zip(old).enumerate().all(|(column, (stored, old))| stored == old || table.is_computed(column)))
+    }
+
+    /// For each round of a loop that runs no query. It counts as work, and fails if the statement has to end or to become a job.
+    pub(super) fn checkpoint(&self) -> Result<()> {
+        self.context().count_row(0)
     }
 
     /// Applies and checks the foreign keys, and fires the AFTER triggers.

@@ -2,7 +2,7 @@
 //!
 //! Operators count rows as [steps](Context::step), and expressions count the [bytes](Context::touch) of their values.
 //! Both only add to a number and compare it. Everything else happens at a *checkpoint*, about each [`CHECKPOINT`] steps
-//! or bytes, where the statement's [`Allowance`] decides.
+//! or bytes, where the statement's [`Allowance`] decides, and where it reports what its transaction has collected.
 //!
 //! | limit | what counts |
 //! | --- | --- |
@@ -17,6 +17,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::Context;
 use crate::error::{Error, Failure, SqlState};
+use crate::functions::environment::report_collected;
 use crate::settings::allowance::{Allowance, CHECKPOINT, Deadline, check_cancelled, is_checkpoint};
 use crate::settings::meter::BYTES_PER_STEP;
 use crate::settings::{Settings, Variables};
@@ -104,8 +105,8 @@ impl Context<'_> {
         if bytes as u64 >= CHECKPOINT * rows as u64 { self.touch(bytes) } else { Ok(()) }
     }
 
-    /// Counts a row or an entry of so many bytes that a schema change reads or writes. That is work for the host and for the
-    /// timeout, but `max_steps` does not limit it: nobody can change the schema for fewer rows.
+    /// Counts a row or an entry of so many bytes that a schema change or a foreign key reads or writes. That is work for the
+    /// host and for the timeout, but `max_steps` does not limit it: nobody can ask for fewer of these rows.
     pub(crate) fn count_row(&self, length: usize) -> Result<(), Failure> {
         self.budget.bytes.update(|bytes| bytes + BYTES_PER_STEP + length as u64);
         // The context may end before its next checkpoint.
@@ -149,13 +150,19 @@ impl Context<'_> {
         if is_checkpoint(steps - count, steps) {
             self.pause();
             self.allowance().check_clock()?;
+            self.report_collected()?;
         }
         Ok(())
     }
 
     #[cold]
     fn check_bytes(&self) -> Result<(), Failure> {
+        self.report_collected()?;
         self.allowance().charge(self.budget.bytes.take())
+    }
+
+    fn report_collected(&self) -> Result<(), Error> {
+        self.txn.map_or(Ok(()), |txn| report_collected(self.spill(), txn, self.variables))
     }
 
     #[inline]

@@ -269,8 +269,7 @@ impl<'a> Context<'a> {
         let temporary = self.temporary();
         temporary.set(temporary.get() + bytes);
         if temporary.get() > self.settings.temporary {
-            let message = format!("the statement needs more than {} bytes of temporary files", self.settings.temporary);
-            return Err(Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("raise temp_file_limit").into());
+            return Err(super::spill::beyond_limit(self.settings.temporary));
         }
         Ok(())
     }

@@ -20,6 +20,7 @@
 mod access;
 mod accumulate;
 mod aggregate;
+mod backlog;
 mod batch;
 mod boundaries;
 mod budget;
@@ -77,6 +78,7 @@ use engine_storage::KeyRange;
 pub use crate::functions::environment::{Clock, Spill, SpillFile};
 pub use crate::functions::operators::{binary, comparison, unary};
 pub use crate::settings::{STEPS_PER_MILLISECOND, Settings};
+pub(crate) use backlog::{Backlog, Room, size_of_row};
 pub use batch::Batch;
 use batch::WANTED;
 pub(crate) use bytecode::{Program, first_argument};

@@ -85,6 +85,12 @@ fn failure(error: disk::Error) -> Failure {
     Error::new(state, format!("a temporary file failed: {error}")).with_hint(hint).into()
 }
 
+/// The error for temporary files beyond `temp_file_limit`.
+pub(super) fn beyond_limit(limit: u64) -> Failure {
+    let message = format!("the statement needs more than {limit} bytes of temporary files");
+    Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("raise temp_file_limit").into()
+}
+
 knob! {
     /// The size at which a block is written, in bytes. A block ends with a whole record, so it may be longer.
     BLOCK = "spill.block", 64 << 10, at least 1
@@ -103,13 +109,54 @@ pub(super) struct Writer<'a> {
     buffer: Vec<u8>,
 }
 
-/// A finished file of records.
+/// A file of records.
 pub(super) struct File {
     bytes: Box<dyn SpillFile>,
     blocks: Vec<Block>,
     length: u64,
     /// The size of all temporary files of the statement, from which this one subtracts its own when dropped.
     total: Rc<Cell<u64>>,
+}
+
+impl File {
+    pub fn create(spill: &dyn Spill, total: Rc<Cell<u64>>) -> Result<Self, Failure> {
+        Ok(Self { bytes: spill.create().map_err(failure)?, blocks: Vec::new(), length: 0, total })
+    }
+
+    /// Appends rows, unless all files of its total would exceed a limit.
+    pub fn append_rows(&mut self, rows: &[Vec<Value>], limit: u64) -> Result<(), Failure> {
+        let mut buffer = Vec::new();
+        for (position, row) in rows.iter().enumerate() {
+            record_into(&mut buffer, |bytes| row_into(bytes, row));
+            if buffer.len() >= BLOCK.get() || position + 1 == rows.len() {
+                if self.total.get() + buffer.len() as u64 > limit {
+                    return Err(beyond_limit(limit));
+                }
+                self.total.update(|total| total + buffer.len() as u64);
+                self.append(&buffer)?;
+                buffer.clear();
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends a block of whole records, which the caller has added to the total.
+    fn append(&mut self, block: &[u8]) -> Result<(), Failure> {
+        let offset = self.length;
+        self.length += block.len() as u64;
+        self.bytes.write_at(block, offset).map_err(failure)?;
+        self.blocks.push(Block { offset, length: block.len(), checksum: crc32fast::hash(block) });
+        Ok(())
+    }
+}
+
+/// Appends a record to a block. `fill` appends its content.
+fn record_into(block: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
+    let start = block.len();
+    block.extend_from_slice(&[0; 4]);
+    fill(block);
+    let length = (block.len() - start - 4) as u32;
+    block[start..start + 4].copy_from_slice(&length.to_le_bytes());
 }
 
 impl Drop for File {
@@ -122,18 +169,12 @@ impl<'a> Writer<'a> {
     /// Creates a file. Fails with the memory limit's error if the statement may not spill.
     pub fn new(ctx: &'a Context<'a>) -> Result<Self, Failure> {
         let spill = ctx.spill().ok_or_else(|| ctx.out_of_memory())?;
-        let file = spill.create().map_err(failure)?;
-        let file = File { bytes: file, blocks: Vec::new(), length: 0, total: ctx.temporary() };
-        Ok(Self { ctx, file, buffer: Vec::new() })
+        Ok(Self { ctx, file: File::create(spill, ctx.temporary())?, buffer: Vec::new() })
     }
 
     /// Appends a record, whose content `fill` appends to the buffer.
     pub fn write(&mut self, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Failure> {
-        let start = self.buffer.len();
-        self.buffer.extend_from_slice(&[0; 4]);
-        fill(&mut self.buffer);
-        let length = (self.buffer.len() - start - 4) as u32;
-        self.buffer[start..start + 4].copy_from_slice(&length.to_le_bytes());
+        record_into(&mut self.buffer, fill);
         if self.buffer.len() >= BLOCK.get() { self.flush() } else { Ok(()) }
     }
 
@@ -145,10 +186,7 @@ impl<'a> Writer<'a> {
         let length = self.buffer.len();
         if length > 0 {
             self.ctx.grow_temporary(length as u64)?;
-            let offset = self.file.length;
-            self.file.length += length as u64;
-            self.file.bytes.write_at(&self.buffer, offset).map_err(failure)?;
-            self.file.blocks.push(Block { offset, length, checksum: crc32fast::hash(&self.buffer) });
+            self.file.append(&self.buffer)?;
             self.buffer.clear();
             self.ctx.pause();
         }

@@ -5,15 +5,14 @@
 use std::rc::Rc;
 
 use super::spill::{File, Reader, Writer};
-use super::{Batch, Context, WANTED, open, point, values};
+use super::{Batch, Context, WANTED, open, point, size_of_row, values};
 use crate::algebra::Node;
 use crate::error::Failure;
 use crate::schema::Row;
-use crate::types::Value;
 
 knob! {
     /// More bytes of rows go to a file, if the transaction's writes can leave the memory too.
-    IN_MEMORY = "spool.memory", 2 << 20, at least 0
+    pub(super) IN_MEMORY = "spool.memory", 2 << 20, at least 0
 }
 
 /// Iterates over the rows in parts. Rows in memory are one part.
@@ -38,9 +37,13 @@ impl Spool {
             return Self::of_rows(rows.into_iter().map(Ok), node.width(), ctx);
         }
         let (mut source, mut rows, mut size) = (open(node, ctx)?, Vec::new(), 0);
+        let mut memory = ctx.host_memory.reservation();
         while size <= most {
             let Some(batch) = source.next_batch()? else { return Ok(Self(Place::Memory(Some(rows)))) };
             size += batch.size();
+            if !ctx.spills_writes() {
+                memory.resize(size + rows.len() * size_of::<Row>())?;
+            }
             batch.into_rows(&mut rows);
         }
         let mut writer = Writer::new(ctx)?;
@@ -61,7 +64,7 @@ impl Spool {
         let (mut rows, mut size) = (Vec::new(), 0);
         while size <= most {
             let Some(row) = source.next().transpose()? else { return Ok(Self(Place::Memory(Some(rows)))) };
-            size += size_of::<Row>() + size_of_val(&row[..]) + row.iter().map(Value::heap_size).sum::<usize>();
+            size += size_of_row(&row);
             rows.push(row);
         }
         let mut writer = Writer::new(ctx)?;

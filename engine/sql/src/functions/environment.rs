@@ -4,11 +4,14 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use engine_base::disk;
+use engine_mvcc::Transaction;
 
 use super::Registry;
 use crate::cache::usage::Ledger;
-use crate::memory::MemoryBudget;
+use crate::error::Error;
+use crate::memory::{Account, MemoryBudget, Reservation};
 use crate::settings::allowance::Deadline;
+use crate::settings::inputs::Inputs;
 use crate::settings::{Options, Settings, Variables};
 use crate::types::Dialect;
 
@@ -51,6 +54,16 @@ impl<'a> Environment<'a> {
         Some(Deadline::new(self.clock?, timeout_ms, self.variables?.meter()?))
     }
 
+    /// An empty reservation in the memory of the host.
+    pub(crate) fn reservation(&self) -> Reservation {
+        self.spill.map(Spill::memory).unwrap_or_default().reservation()
+    }
+
+    /// See [`report_collected`].
+    pub(crate) fn report_collected(&self, txn: &dyn Transaction) -> Result<(), Error> {
+        report_collected(self.spill, txn, self.variables)
+    }
+
     pub(crate) fn ledger(&self) -> Option<&'a Ledger> {
         Some(self.variables?.inputs()?.ledger())
     }
@@ -58,6 +71,17 @@ impl<'a> Environment<'a> {
     pub(crate) fn dialect(&self) -> Dialect {
         self.variables.map_or(Dialect::Orrery, Variables::dialect)
     }
+}
+
+/// Fails if the host has no memory for what the transaction and the session have collected.
+#[inline]
+pub(crate) fn report_collected(
+    spill: Option<&dyn Spill>,
+    txn: &dyn Transaction,
+    variables: Option<&Variables>,
+) -> Result<(), Error> {
+    let Some(account) = spill.and_then(Spill::account) else { return Ok(()) };
+    account.report(txn.collected() + variables.and_then(Variables::inputs).map_or(0, Inputs::collected))
 }
 
 /// Creates temporary files for data that does not fit in memory.
@@ -69,6 +93,12 @@ pub trait Spill {
     #[doc(hidden)]
     fn memory(&self) -> MemoryBudget {
         MemoryBudget::default()
+    }
+
+    /// `None` if what the statement collects counts for no limit.
+    #[doc(hidden)]
+    fn account(&self) -> Option<&Account> {
+        None
     }
 }
 

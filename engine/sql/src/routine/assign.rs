@@ -17,6 +17,7 @@ const MAX_NESTING: usize = 16;
 impl Frame<'_> {
     pub fn convert(&self, value: Value, to: &Type) -> Result<Value> {
         check_size(&value, 0, &mut (self.memory() / size_of::<Value>()))?;
+        self.held.expect(&value);
         match (to, &value) {
             (Type::Limited(column), _) => self.limit(self.convert(value, &column.datatype.into())?, column),
             (Type::Plain(None), _) | (_, Value::Null) | (Type::Record(_), Value::Record(_)) => Ok(value),
@@ -163,6 +164,8 @@ impl Frame<'_> {
         {
             return wrong_width(record.values.len(), shape.types.len());
         }
+        // NULL is not converted, but takes memory too.
+        self.held.expect(&Value::Null);
         let value = self.convert_unless_null(value, to)?;
         self.size += size_of::<Value>() + value.heap_size();
         if self.returns_set && self.size > self.memory() {
@@ -170,7 +173,7 @@ impl Frame<'_> {
             return Err(error.with_hint("raise work_mem, or return fewer rows").into());
         }
         self.results.push(value);
-        Ok(())
+        self.count_memory()
     }
 
     /// Adds the values of the OUT parameters as a result.

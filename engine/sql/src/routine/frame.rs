@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use super::Result;
+use super::memory::Held;
 use super::settings::{Changes, pending};
 use crate::binder::{Binder, Locals};
 use crate::catalog::{Caller, Catalog};
@@ -89,6 +90,7 @@ pub(super) struct Frame<'a> {
     pub results: Vec<Value>,
     /// The memory of `results`, in bytes.
     pub size: usize,
+    pub held: Held,
     pub row_count: u64,
     pub caught: Option<Caught>,
 }
@@ -112,6 +114,7 @@ impl<'a> Frame<'a> {
             outputs,
             results,
             size,
+            held: Held::new(outer.reservation()),
             row_count,
             caught,
         }
@@ -142,7 +145,9 @@ impl<'a> Frame<'a> {
     }
 
     #[inline(never)]
-    pub fn step(&self) -> Result<()> {
+    pub fn step(&mut self) -> Result<()> {
+        self.count_memory()?;
+        self.outer.report_collected(&*self.txn)?;
         self.outer.context(&*self.txn, &[]).step(1)
     }
 
@@ -215,6 +220,10 @@ impl<'a> Frame<'a> {
         match statement.kind() {
             Kind::Query if statement.as_of().is_none() => {}
             Kind::Set(setting) => {
+                // Code that runs as another role cannot even reset the user of the session.
+                if setting.value.is_none() {
+                    self.caller().catalog()?.identify(&setting)?;
+                }
                 self.settings().set(&setting)?;
                 self.caller().inputs()?.set(setting);
                 return self.adopt_settings().map(|()| None);

@@ -6,6 +6,7 @@ use super::context::kind_of;
 use super::frame::{Caught, Frame, Outcome};
 use super::{Result, conditions};
 use crate::error::{Error, Failure, Field, SqlState, fail};
+use crate::executor::size_of_row;
 use crate::functions::routine::Site;
 use crate::functions::routine::Variable;
 use crate::schema::Type;
@@ -86,7 +87,7 @@ impl Frame<'_> {
             }
         }
         self.variables.push(variable);
-        Ok(())
+        self.count_memory()
     }
 
     fn declared_type(&self, datatype: &RoutineType) -> Result<Type> {
@@ -220,6 +221,8 @@ impl Frame<'_> {
             }
             Over::Rows(targets, command) => {
                 let (shape, rows) = self.command(command)?.into_rows()?;
+                let mut memory = self.environment().reservation();
+                memory.add(rows.iter().map(|row| size_of_row(row)).sum())?;
                 if rows.is_empty() {
                     self.assign_row(targets, &shape, None)?;
                 }

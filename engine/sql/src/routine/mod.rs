@@ -14,6 +14,7 @@ mod conditions;
 mod context;
 mod frame;
 mod interpret;
+mod memory;
 mod settings;
 
 use std::collections::BTreeMap;

@@ -32,6 +32,8 @@ struct Saved {
     locks: Mark,
     changed: Option<Box<Changed>>,
     is_read_only: bool,
+    /// That of this savepoint and of all earlier ones.
+    memory: usize,
     for_check: Option<Box<checks::VisibleState>>,
 }
 
@@ -42,6 +44,12 @@ struct Changed {
     now: Variables,
     /// Their values after a commit; unlike `now`, without SET LOCAL.
     after: Variables,
+}
+
+impl Changed {
+    fn memory(&self) -> usize {
+        self.now.memory() + self.after.memory()
+    }
 }
 
 impl Block {
@@ -129,6 +137,7 @@ impl Block {
                     locks: self.txn.mark(),
                     changed: self.changed.clone(),
                     is_read_only: self.txn.is_read_only(),
+                    memory: self.memory_of_savepoints() + self.memory_of_savepoint(&name),
                     for_check: engine_base::check::is_on().then(|| Box::new(self.visible_state(session))),
                 };
                 self.savepoints.push((name, saved));
@@ -226,6 +235,22 @@ impl Block {
         // The commit may have to write, as for ON COMMIT DROP.
         self.txn.refuse_writes(false);
         (self.txn, self.changed.map(|changed| changed.after))
+    }
+
+    /// The memory of all that the transaction holds besides its writes, roughly.
+    pub(crate) fn collected(&self) -> usize {
+        self.txn.collected() + self.memory_of_savepoints() + self.changed.as_deref().map_or(0, Changed::memory)
+    }
+
+    fn memory_of_savepoints(&self) -> usize {
+        self.savepoints.last().map_or(0, |(_, saved)| saved.memory)
+    }
+
+    /// What a new savepoint takes. It shares the texts of the settings with the one before, unless they have changed.
+    fn memory_of_savepoint(&self, name: &str) -> usize {
+        let is_shared = self.savepoints.last().is_some_and(|(_, last)| last.changed == self.changed);
+        let of_settings = |changed: &Changed| size_of::<Changed>() + if is_shared { 0 } else { changed.memory() };
+        size_of::<(String, Saved)>() + name.len() + self.changed.as_deref().map_or(0, of_settings)
     }
 
     /// The position of the latest savepoint with a name.

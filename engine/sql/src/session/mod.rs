@@ -80,6 +80,12 @@ impl SessionState {
         self.open.as_ref().map(|open| &open.txn)
     }
 
+    /// The memory of all that the session and its transaction hold besides writes, roughly.
+    #[doc(hidden)]
+    pub fn collected(&self) -> usize {
+        self.variables.memory() + self.open.as_ref().map_or(0, Block::collected)
+    }
+
     pub fn txn_mut(&mut self) -> Option<&mut Txn> {
         self.open.as_mut().map(|open| &mut open.txn)
     }

@@ -27,8 +27,6 @@ use crate::types::{Description, TimestampTz};
 use engine_base::latch::Latch;
 use engine_mvcc::{Time, Transaction, Version};
 
-const MAX_NOTICES: usize = 10_000;
-
 /// The identity of all builds of automatic indexes. The catalog stores it.
 pub(crate) const AUTOMATIC_BUILDER: Builder = [u64::MAX; 3];
 
@@ -97,6 +95,8 @@ struct Draws {
     /// What the statement has set, for the session to adopt.
     settings: Vec<Pending>,
     notices: Vec<Notice>,
+    /// The memory of `notices`, with their copies on the way to the client.
+    notice_bytes: usize,
 }
 
 /// The work on the store that a statement has stopped for.
@@ -337,13 +337,29 @@ impl Inputs {
         self.query.read().clone()
     }
 
-    /// Notices beyond `MAX_NOTICES` are dropped. See also `Variables::notice`.
+    /// See also `Variables::notice`.
     pub fn notice(&self, notice: Notice) {
-        self.draw(|draws| draws.notices.extend((draws.notices.len() < MAX_NOTICES).then_some(notice)));
+        self.draw(|draws| {
+            draws.notice_bytes += 160 + 2 * notice.text.len();
+            draws.notices.push(notice);
+        });
+    }
+
+    /// The memory of what the statement has left here, roughly: its notices and its changes of settings.
+    pub(crate) fn collected(&self) -> usize {
+        if !self.has_drawn() {
+            return 0;
+        }
+        let draws = self.draws.read();
+        // Each running routine has copies of a setting.
+        draws.notice_bytes + 4 * draws.settings.iter().map(Pending::memory).sum::<usize>()
     }
 
     pub fn take_notices(&self) -> Vec<Notice> {
-        self.take(|draws| &mut draws.notices)
+        self.take(|draws| {
+            draws.notice_bytes = 0;
+            &mut draws.notices
+        })
     }
 
     /// Changes a setting once the statement has succeeded. The caller has checked it.

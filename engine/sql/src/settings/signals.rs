@@ -44,7 +44,8 @@ impl Signal {
     /// `txn` is `None` where an expression cannot write.
     pub fn add(&self, txn: Option<&mut dyn Transaction>) -> Result<(), Failure> {
         let note = [&[MARK], &value::serialize(self)?[..]].concat();
-        if txn.is_some_and(|txn| txn.note(note)) {
+        // A trigger often sends the same notification for each row.
+        if txn.is_some_and(|txn| txn.is_last_note(&note) || txn.note(note)) {
             return Ok(());
         }
         let error =

@@ -159,6 +159,12 @@ impl Variables {
         initial(IGNORED, name).or_else(own).or_else(|| initial(&HONOURED, name))
     }
 
+    /// The memory of the settings of which a session can have any number, roughly.
+    pub(crate) fn memory(&self) -> usize {
+        let texts = self.values.texts.iter().flat_map(|texts| texts.iter());
+        texts.map(|(name, value)| 128 + 2 * name.len() + value.len()).sum()
+    }
+
     pub(super) fn least_severity(&self) -> Severity {
         self.text("client_min_messages").and_then(Severity::of_setting).expect("SET has checked the value")
     }

@@ -20,6 +20,13 @@ pub struct Pending {
     pub defaults: Vec<(Source, Pending)>,
 }
 
+impl Pending {
+    pub(super) fn memory(&self) -> usize {
+        let texts = [&self.setting.name, &self.setting.value].into_iter().flatten();
+        size_of::<Self>() + texts.map(String::len).sum::<usize>()
+    }
+}
+
 impl From<Setting> for Pending {
     fn from(setting: Setting) -> Self {
         Self { setting, identity: None, defaults: Vec::new() }

@@ -28,7 +28,7 @@ use crate::systems::store::swarm::Swarm;
 
 const TURNS_PER_STEP: usize = 100;
 
-const KNOBS: [(&str, &[usize]); 11] = [
+const KNOBS: [(&str, &[usize]); 12] = [
     ("mvcc.recent_keys", &[0, 2, 3, 4, 6, 12, 1_000]),
     ("mvcc.sweep_batch", &[1, 3, 1_000]),
     ("mvcc.sweep_step", &[16, 17, 19, 1_000]),
@@ -39,6 +39,7 @@ const KNOBS: [(&str, &[usize]); 11] = [
     ("mvcc.spill_bundle", &[1, 60, 1_000]),
     ("locks.unindexed", &[0, 2, 5, 24]),
     ("locks.memory", &[1 << 20]),
+    ("locks.listed_reads", &[0, 2, 1_000]),
     ("check.skip", &[0, 1, 1, 1, 1, 1]),
 ];
 
