@@ -172,10 +172,15 @@ pub struct RowNumber {
     pub transaction: (u64, u64),
 }
 
-/// The latest state of a store, for a transaction that reads the past.
+/// For each key, its value at a snapshot and its latest one.
+pub type Changes = std::collections::BTreeMap<Vec<u8>, [Option<Vec<u8>>; 2]>;
+
+/// The latest state of a store, for a transaction that reads an earlier one.
 pub trait Present {
     /// The pairs in a range, all from one state.
     fn pairs(&self, range: &KeyRange) -> Result<Vec<Pair>, Error>;
+    /// The keys in a range that no longer have the value of the transaction's snapshot. Its own writes do not count.
+    fn changes(&self, range: &KeyRange) -> Result<Changes, Error>;
 }
 
 /// A running transaction, as the SQL layer sees it: a consistent snapshot, with the transaction's own writes on top.
@@ -284,6 +289,10 @@ pub trait Transaction {
     }
     /// The latest state, if the transaction reads the past ([`Txn::in_the_past`]).
     fn present(&self) -> Option<&dyn Present> {
+        None
+    }
+    /// The latest state, if the transaction keeps one snapshot, and the schema may have changed since.
+    fn newer_schema(&self) -> Option<&dyn Present> {
         None
     }
     /// The isolation level, and whether the transaction is read-only.

@@ -226,6 +226,10 @@ impl Transaction for Handle<'_> {
         self.overlay.base.present()
     }
 
+    fn newer_schema(&self) -> Option<&dyn super::Present> {
+        self.overlay.base.newer_schema()
+    }
+
     fn snapshot_position(&self) -> Option<crate::Version> {
         self.overlay.base.snapshot_position()
     }

@@ -119,6 +119,10 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         if self.txn.is_in_the_past() { Some(&self.reader) } else { None }
     }
 
+    fn newer_schema(&self) -> Option<&dyn super::Present> {
+        self.reader.newer_schema(self.txn)
+    }
+
     fn snapshot_position(&self) -> Option<crate::Version> {
         Some(self.txn.snapshot())
     }

@@ -229,6 +229,11 @@ impl<'a, S: Storage> Reader<'a, S> {
         Ok(Box::new(SnapshotScan::new(self, self.hidden_parts()?, range)))
     }
 
+    /// See [`super::Transaction::newer_schema`].
+    pub fn newer_schema(&self, txn: &Txn) -> Option<&dyn super::Present> {
+        (!txn.moves() && self.with(Store::last_schema_change) > self.at).then_some(self)
+    }
+
     /// See [`Store::hidden_parts`]. Fails if the snapshot cannot be read.
     fn hidden_parts(self) -> Result<Option<Arc<Parts>>, Error> {
         self.with(|store| store.check_readable(self.at).map(|()| store.hidden_parts(self.at).cloned()))
@@ -238,5 +243,17 @@ impl<'a, S: Storage> Reader<'a, S> {
 impl<S: Storage> super::Present for Reader<'_, S> {
     fn pairs(&self, range: &KeyRange) -> Result<Vec<storage::Pair>, Error> {
         self.with(|store| Reader::new(store, store.applied()).scan(range)?.collect())
+    }
+
+    fn changes(&self, range: &KeyRange) -> Result<super::Changes, Error> {
+        let mut changes = super::Changes::new();
+        for (time, pairs) in [self.scan(range)?.collect::<Result<_, _>>()?, self.pairs(range)?].into_iter().enumerate()
+        {
+            for (key, value) in pairs {
+                changes.entry(key).or_default()[time] = Some(value);
+            }
+        }
+        changes.retain(|_, [then, now]| then != now);
+        Ok(changes)
     }
 }

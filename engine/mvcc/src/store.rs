@@ -172,6 +172,11 @@ impl<S: Storage> Store<S> {
         is_readable.then_some(Snapshot { store: self.number, position, schema })
     }
 
+    /// A position after which the schema has not changed.
+    pub(super) fn last_schema_change(&self) -> Version {
+        self.schema
+    }
+
     /// Whether a table certainly has the same rows at a position as in a snapshot. It reads nothing from the storage.
     pub(super) fn has_same_rows(&self, table: &[u8], position: Version, other: &Snapshot) -> bool {
         other.store == self.number

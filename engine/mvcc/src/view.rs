@@ -272,6 +272,10 @@ impl<S: Storage> Transaction for View<'_, S> {
         if self.txn.is_in_the_past() { Some(&self.reader) } else { None }
     }
 
+    fn newer_schema(&self) -> Option<&dyn super::Present> {
+        self.reader.newer_schema(self.txn)
+    }
+
     fn snapshot_position(&self) -> Option<crate::Version> {
         Some(self.txn.snapshot())
     }

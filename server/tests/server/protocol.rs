@@ -545,7 +545,8 @@ fn the_past_is_read_with_the_privileges_of_the_present() {
         for past in [&while_granted, &before_the_role] {
             assert_eq!(guest.value(&format!("SELECT a FROM t {past}")), wanted);
             assert_eq!(guest.value(&format!("SELECT 2; SELECT a FROM t {past}")), wanted);
-            for sql in ["TABLE t", "SELECT peek()"] {
+            for (sql, wanted) in [("TABLE t", wanted), ("SELECT peek()", if wanted == "1" { "0A000" } else { wanted })]
+            {
                 assert_eq!(guest.value(&format!("BEGIN READ ONLY {past}; {sql}")), wanted, "{sql}");
                 guest.value("ROLLBACK");
             }
@@ -553,6 +554,31 @@ fn the_past_is_read_with_the_privileges_of_the_present() {
     }
     assert_eq!(owner.value(&format!("SET LOCAL ROLE guest; SELECT a FROM t {while_granted}")), "25001");
     assert_eq!(guest.value(&format!("BEGIN READ ONLY {while_granted}; SET TRANSACTION READ WRITE")), "25001");
+}
+
+#[test]
+fn a_kept_snapshot_does_not_open_definitions_that_have_been_replaced() {
+    let server = Running::start();
+    let (mut owner, _) = Raw::session(&server);
+    owner.value(
+        "CREATE USER guest; CREATE TABLE t (a int, b int); INSERT INTO t VALUES (1, 2); CREATE TABLE u AS TABLE t",
+    );
+    owner.value("CREATE VIEW v AS SELECT b FROM t; CREATE TABLE w AS TABLE t; GRANT SELECT ON u, v, w TO guest");
+    owner.value("CREATE FUNCTION peek() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT b FROM t'");
+    let mut guest = Raw::with(&server, &[("user", "guest")]);
+    for (sql, change) in [
+        ("TABLE v", "CREATE OR REPLACE VIEW v AS SELECT a AS b FROM t"),
+        ("SELECT peek()", "CREATE OR REPLACE FUNCTION peek() RETURNS int LANGUAGE sql AS 'SELECT 1'"),
+        ("SELECT b FROM u", "ALTER TABLE u DROP b"),
+        ("SELECT b FROM w", "ALTER TABLE w ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON w USING (a IN (SELECT 0))"),
+    ] {
+        // The node then has a plan for the old definition.
+        assert_eq!([guest.value(sql), guest.value(sql)], ["2", "2"], "{sql}");
+        guest.value("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT 1");
+        assert_eq!(owner.value(change), "ok");
+        assert_eq!(guest.value(sql), "40001", "{sql}");
+        guest.value("ROLLBACK");
+    }
 }
 
 #[test]

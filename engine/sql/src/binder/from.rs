@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::policy::judges_rows_alone;
 use super::scope::{Named, Scope};
 use super::typed::{Typed, adapt, comparable};
 use super::{Binder, Context, Ctes, MAX_VIEWS, Outer, Output, Query, Result, check_columns};
@@ -175,7 +176,8 @@ impl Binder<'_> {
                     self.catalog.require(Privilege::Update, view.id, &view.name)?;
                 }
                 self.views.set(self.views.get() + 1);
-                let query = self.deeper(|| self.locked_view(&view, context.locks.within(called)));
+                let bind = || self.deeper(|| self.locked_view(&view, context.locks.within(called)));
+                let query = self.catalog.in_old_view(&view, bind, |query| judges_rows_alone(&query.node));
                 self.views.set(self.views.get() - 1);
                 let mut query = query?;
                 for (column, name) in query.columns.iter_mut().zip(&view.columns) {

@@ -20,12 +20,13 @@ use std::sync::Arc;
 
 use super::{Binder, Context, Result, Scope, Target};
 use crate::algebra::{Binary, Expr, Node, Scan};
-use crate::catalog::Enforced;
-use crate::error::{Error, SqlState, fail};
+use crate::catalog::{Age, Enforced};
+use crate::error::{Error, Failure, SqlState};
 use crate::functions::Function;
 use crate::schema::PolicyCommand::{self, Delete, Insert, Select, Update};
 use crate::schema::{Policy, Table};
 use crate::syntax::{ast, parse_expression};
+use crate::types::Volatility;
 
 /// What the rows of a writing statement must meet.
 #[derive(Clone, Debug, Default)]
@@ -85,11 +86,8 @@ impl<'a> Binder<'a> {
         if self.variables.is_none() {
             return Ok(None);
         }
+        self.catalog.check_old_table(table)?;
         let enforced = self.catalog.enforce_row_security(table)?;
-        // The keys that validate a cached plan are those of the past, and do not cover the policies of the present.
-        if (enforced.is_some() || table.has_row_security()) && self.catalog.txn().present().is_some() {
-            self.momentary.set(true);
-        }
         Ok(enforced.map(|enforced| Guard { binder: self, table, enforced }))
     }
 
@@ -202,18 +200,30 @@ impl Guard<'_, '_> {
             return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message).with_hint(hint).into());
         }
         binder.open_policies.borrow_mut().push(open);
-        let bound = binder.in_definition(|| binder.policy(self.enforced.present.as_ref().unwrap_or(self.table), text));
+        let table = self.enforced.present.as_ref().map_or(self.table, |(present, _)| present);
+        let bound = binder.in_definition(|| binder.policy(table, text));
         binder.open_policies.borrow_mut().pop();
-        let condition = bound?;
-        if let Some(present) = &self.enforced.present {
-            self.check_in_the_past(policy, &condition, present)?;
-        }
-        Ok(condition)
+        let Some((present, age)) = &self.enforced.present else { return bound };
+        let condition = match bound {
+            // It names an object that the old catalog lacks.
+            Err(Failure::Sql(error))
+                if [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_FUNCTION].contains(&error.state) =>
+            {
+                return Err(self.refusal(policy, "uses a newer table or routine", *age));
+            }
+            other => other?,
+        };
+        self.check_for_old_rows(policy, &condition, present, *age).map(|()| condition)
+    }
+
+    fn refusal(&self, policy: &Policy, obstacle: &str, age: Age) -> Failure {
+        let reason = format!("its policy {:?} {obstacle}", policy.name);
+        age.refusal(&format!("table {:?}", self.table.qualified_name()), &reason)
     }
 
     /// A policy of the present can judge an old row only by that row. Its subqueries and routines would read the past, where
     /// a user may have rights that are gone by now.
-    fn check_in_the_past(&self, policy: &Policy, condition: &Expr, present: &Table) -> Result<()> {
+    fn check_for_old_rows(&self, policy: &Policy, condition: &Expr, present: &Table, age: Age) -> Result<()> {
         let mut obstacle = reads_tables(condition).then(|| "has a subquery or calls a routine".to_string());
         condition.for_each_column(&mut |at| {
             let now = &present.columns[at];
@@ -221,11 +231,23 @@ impl Guard<'_, '_> {
                 obstacle = Some(format!("reads the newer column {:?}", now.name));
             }
         });
-        let Some(obstacle) = obstacle else { return Ok(()) };
-        let (table, policy) = (present.qualified_name(), &policy.name);
-        let message = format!("AS OF is not supported for table {table:?}, because its policy {policy:?} {obstacle}");
-        fail(SqlState::FEATURE_NOT_SUPPORTED, message)
+        obstacle.map_or(Ok(()), |obstacle| Err(self.refusal(policy, &obstacle, age)))
     }
+}
+
+/// Whether no row of a table decides if the query shows another one to its user. A join or a subquery could ask a table of members.
+pub(super) fn judges_rows_alone(query: &Node) -> bool {
+    let (mut joins, mut groups, mut asks_session) = (false, false, false);
+    query.for_each_node(&mut |node| match node {
+        Node::Join(_) | Node::Set { .. } | Node::With { .. } => joins = true,
+        Node::Aggregate(_) | Node::Window { .. } | Node::Number { .. } => groups = true,
+        _ => {}
+    });
+    query.walk(0, &mut |_, expr| {
+        joins |= matches!(expr, Expr::Subquery(_) | Expr::Call(Function::Routine(_), _));
+        asks_session |= matches!(expr, Expr::Call(function, _) if function.volatility() != Volatility::Immutable);
+    });
+    !(joins || groups && asks_session)
 }
 
 fn arm(target: &mut Target, mut checks: PolicyChecks) {

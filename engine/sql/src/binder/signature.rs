@@ -98,6 +98,7 @@ impl Binder<'_> {
     }
 
     pub fn called(&self, name: &QualifiedName, routine: Routine, element: Option<DataType>) -> Result<Called> {
+        self.catalog.check_old_routine(name, &routine)?;
         let types = routine.parameters.iter().map(|parameter| self.actual(&parameter.datatype, element));
         let types = types.collect::<Result<Vec<_>>>()?;
         let outputs = routine.parameters.iter().zip(&types).filter(|(parameter, _)| parameter.mode.is_output());

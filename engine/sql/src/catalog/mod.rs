@@ -28,6 +28,7 @@ pub(crate) mod estimates;
 mod object;
 mod passwords;
 mod policies;
+mod present;
 mod privileges;
 mod progress;
 pub(crate) mod referrers;
@@ -65,6 +66,7 @@ pub(crate) use object::Object;
 pub use object::stored_table;
 pub use passwords::Account;
 pub(crate) use policies::Enforced;
+pub(crate) use present::{Age, holds_today};
 pub(crate) use privileges::{EVERYBODY, MONITOR, Properties, Role, WITHHELD, has_privileges};
 pub(crate) use progress::Progress;
 pub(crate) use referrers::Referent;
@@ -148,6 +150,10 @@ pub(crate) struct Catalog<'a> {
     deputy: RefCell<Option<Role>>,
     /// The number of the innermost view whose query is being bound.
     view: Cell<Option<u32>>,
+    /// Whether that view has used a right of its owner that the user lacks. Only the past asks for it, see [`present`].
+    is_lent: Cell<bool>,
+    /// See [`Catalog::has_mixed_times`].
+    has_mixed_times: Cell<bool>,
     /// Where a text names objects, while somebody wants to know.
     pub mentions: RefCell<Option<Vec<Mention>>>,
 }
@@ -170,6 +176,8 @@ impl<'a> Catalog<'a> {
             is_in_stored: Cell::default(),
             deputy: RefCell::default(),
             view: Cell::default(),
+            is_lent: Cell::default(),
+            has_mixed_times: Cell::default(),
             mentions: RefCell::default(),
         }
     }

@@ -1,16 +1,11 @@
 //! Decides which policies of a table bind a statement.
 //!
-//! The policies are part of the table's definition, so a change of them ends the plans that have read it. A transaction in the
-//! past has an old definition, and takes the policies from that of the present instead.
+//! The policies are part of the table's definition, so a change of them ends the plans that have read it. A transaction with an
+//! old snapshot has an old definition, and takes the policies from that of the [present](super::present) instead.
 
-use std::ops::Bound;
-
-use super::{Catalog, Object, Result, Role, object_key};
+use super::{Age, Catalog, Result, Role};
 use crate::error::{Error, SqlState};
 use crate::schema::{Policy, Table};
-use engine_mvcc::Present;
-use engine_mvcc::space::OBJECT;
-use engine_storage::encoding::keycode;
 
 /// Row-level security that binds a user on a table.
 pub(crate) struct Enforced {
@@ -18,8 +13,8 @@ pub(crate) struct Enforced {
     pub user: u32,
     /// The policies for the user's roles. If there is no permissive one, no row passes.
     pub policies: Vec<Policy>,
-    /// In the past: the present definition of the table, whose columns the policies name.
-    pub present: Option<Table>,
+    /// At an old snapshot: the present definition of the table, whose columns the policies name.
+    pub present: Option<(Table, Age)>,
 }
 
 fn bypasses(user: &Role) -> bool {
@@ -29,20 +24,30 @@ fn bypasses(user: &Role) -> bool {
 impl Catalog<'_> {
     /// `None` if the user sees and writes all rows of the table.
     pub fn row_security(&self, table: &Table) -> Result<Option<Enforced>> {
-        if self.txn.present().is_none() && !table.has_row_security() {
+        if !table.has_row_security() && self.age().is_none() {
             return Ok(None);
         }
-        let user = self.policy_user()?;
-        if bypasses(&user) {
+        self.row_security_for(&self.policy_user()?, table)
+    }
+
+    pub(super) fn row_security_for(&self, user: &Role, table: &Table) -> Result<Option<Enforced>> {
+        if bypasses(user) {
             return Ok(None);
         }
-        let present = self.txn.present().map(|present| in_the_present(table, present)).transpose()?.flatten();
+        let present = match self.age() {
+            None => None,
+            // As in PostgreSQL, the subqueries of a policy read a kept snapshot.
+            Some(age) => self
+                .table_today(table)?
+                .filter(|today| age == Age::Past || today.extras.security != table.extras.security)
+                .map(|today| (today, age)),
+        };
         // A table that was dropped since has only the policies that it had then.
-        let security = &present.as_ref().unwrap_or(table).extras.security;
+        let security = &present.as_ref().map_or(table, |(today, _)| today).extras.security;
         if !security.is_enabled {
             return Ok(None);
         }
-        let groups = self.groups(&user, true)?;
+        let groups = self.groups(user, true)?;
         if !security.is_forced && groups.contains(&self.properties(table.id)?.owner) {
             return Ok(None);
         }
@@ -71,20 +76,4 @@ impl Catalog<'_> {
             None => self.user(),
         }
     }
-}
-
-/// The present definition of a table of the past; `None` if it has been dropped.
-fn in_the_present(table: &Table, present: &dyn Present) -> Result<Option<Table>> {
-    let key = object_key(&table.name);
-    // Most tables still have their name.
-    for range in [(Bound::Included(key.clone()), Bound::Included(key)), keycode::prefix_range(&[OBJECT])] {
-        for (_, bytes) in present.pairs(&range)? {
-            if let Object::Table(found) = Object::decode(&bytes)?
-                && found.id == table.id
-            {
-                return Ok(Some(found));
-            }
-        }
-    }
-    Ok(None)
 }

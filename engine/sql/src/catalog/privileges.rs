@@ -4,11 +4,11 @@
 //! lets it in. The statements of that superuser read none of these keys.
 //!
 //! A session keeps its roles by number, so it follows a role to a new name, and never becomes a new role of the old name. A
-//! dropped role has only the privileges of PUBLIC. A transaction in the past is checked against the present keys.
+//! dropped role has only the privileges of PUBLIC. A transaction with an old snapshot is checked against the
+//! [present](super::present) keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::Bound;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -115,6 +115,11 @@ pub fn has_privileges(seen: &Seen) -> bool {
     seen.iter().any(|(key, _)| matches!(key.first(), Some(&(PROPERTIES | ROLES))))
 }
 
+/// Whether a change of a key can change what a role may do.
+pub(super) fn decides_rights(key: &[u8]) -> bool {
+    matches!(key.first(), Some(&(OBJECT | PROPERTIES | ROLES)))
+}
+
 fn denied(message: &str, hint: &str) -> Failure {
     Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied: {message}")).with_hint(hint).into()
 }
@@ -124,15 +129,9 @@ impl Catalog<'_> {
         self.fetch_as(FORMAT, key)
     }
 
-    /// The value of a key, also in the past that of the present.
+    /// The value of a key, at an old snapshot that of the present.
     pub(super) fn fetch_as<T: DeserializeOwned>(&self, format: Format, key: Vec<u8>) -> Result<Option<T>> {
-        let bytes = match self.txn.present() {
-            None => self.txn.get(&key, Read::Schema)?,
-            Some(present) => {
-                let range = (Bound::Included(key.clone()), Bound::Included(key.clone()));
-                present.pairs(&range)?.pop().map(|(_, bytes)| bytes)
-            }
-        };
+        let bytes = self.value_today(&key)?;
         let found = bytes.as_deref().map(|bytes| format.deserialize(bytes)).transpose()?;
         self.remember(key, bytes);
         Ok(found)
@@ -164,12 +163,9 @@ impl Catalog<'_> {
         self.decode_roles(pairs.collect::<std::result::Result<_, _>>()?)
     }
 
-    /// Like [`Catalog::roles`], but also in the past those of the present.
+    /// Like [`Catalog::roles`], but at an old snapshot those of the present.
     fn present_roles(&self) -> Result<Vec<Role>> {
-        match self.txn.present() {
-            None => self.roles(),
-            Some(present) => self.decode_roles(present.pairs(&keycode::prefix_range(&[ROLES]))?),
-        }
+        self.decode_roles(self.pairs_today(ROLES)?.into_iter().collect())
     }
 
     fn decode_roles(&self, pairs: Vec<Pair>) -> Result<Vec<Role>> {
@@ -265,10 +261,15 @@ impl Catalog<'_> {
         if let Some(deputy) = &*self.deputy.borrow() {
             return Ok(deputy.clone());
         }
-        let Some(lookup) = self.variables.map(super::Variables::lookup) else { return Ok(Role::built_in()) };
-        if let Some(id) = lookup.definer {
-            return self.role_numbered(id, "");
+        match self.variables.and_then(|variables| variables.lookup().definer) {
+            Some(id) => self.role_numbered(id, ""),
+            None => self.invoker(),
         }
+    }
+
+    /// The user outside of all views and SECURITY DEFINER routines.
+    pub(super) fn invoker(&self) -> Result<Role> {
+        let Some(lookup) = self.variables.map(super::Variables::lookup) else { return Ok(Role::built_in()) };
         let user = self.session_user()?;
         if lookup.role.name.is_empty() {
             return Ok(user);
@@ -325,19 +326,19 @@ impl Catalog<'_> {
 
     /// Whether a routine of the past exists no more. Its owner and its grants have gone with it.
     fn is_dropped_routine(&self, id: u32) -> Result<bool> {
-        let Some(present) = self.txn.present() else { return Ok(false) };
-        for (_, bytes) in present.pairs(&keycode::prefix_range(&[OBJECT]))? {
-            if matches!(Object::decode(&bytes)?, Object::Routines(all) if all.iter().any(|routine| routine.id == id)) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        let has_it = |object| matches!(object, Object::Routines(all) if all.iter().any(|routine| routine.id == id));
+        Ok(self.txn.present().is_some() && self.find_today(|object| has_it(object).then_some(()))?.is_none())
+    }
+
+    /// Whether a user has the rights of an object's owner.
+    pub fn owns(&self, user: &Role, id: u32) -> Result<bool> {
+        Ok(user.has("superuser") || self.groups(user, true)?.contains(&self.properties(id)?.owner))
     }
 
     pub fn require(&self, privilege: Privilege, id: u32, name: impl fmt::Debug) -> Result<()> {
         let user = self.user()?;
         if self.permits(&user, privilege, id)? {
-            return Ok(());
+            return self.note_lending(|invoker| self.permits(invoker, privilege, id));
         }
         Err(denied(
             &format!("{:?} lacks {} on {name:?}", user.name, format!("{privilege:?}").to_uppercase()),
@@ -347,13 +348,16 @@ impl Catalog<'_> {
 
     pub fn require_owner(&self, id: u32, name: impl fmt::Debug) -> Result<()> {
         let user = self.user()?;
-        if user.has("superuser") || self.groups(&user, true)?.contains(&self.properties(id)?.owner) {
+        if self.owns(&user, id)? {
             return Ok(());
         }
         Err(denied(&format!("{:?} does not own {name:?}", user.name), "run the statement as the owner"))
     }
 
     pub fn require_superuser(&self, what: &str) -> Result<()> {
-        if self.is_superuser()? { Ok(()) } else { Err(denied(&format!("{what} needs a superuser"), "connect as one")) }
+        if self.is_superuser()? {
+            return self.note_lending(|_| Ok(false));
+        }
+        Err(denied(&format!("{what} needs a superuser"), "connect as one"))
     }
 }

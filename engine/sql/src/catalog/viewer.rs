@@ -29,7 +29,7 @@ impl Viewer<'_> {
 impl Catalog<'_> {
     /// Whether the user could select each row of a table. With row-level security, no user counts as such.
     pub(crate) fn shows_values_of(&self, table: &Table) -> Result<bool> {
-        // A table of the past can have got its policies since.
+        // A table of an old snapshot can have got its policies since.
         if table.has_row_security() || self.row_security(table)?.is_some() {
             return Ok(false);
         }

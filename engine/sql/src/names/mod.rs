@@ -56,6 +56,12 @@ impl Lookup {
         [&self.role, &self.authorization, &self.login].into_iter().find(|user| !user.name.is_empty())
     }
 
+    /// Whether the session has logged in as, or has become, another role than the built-in superuser.
+    pub fn has_role(&self) -> bool {
+        let is_role = |user: &User| user.identity.map_or(!matches!(&*user.name, "" | SUPERUSER), |known| known.id != 0);
+        [&self.role, &self.authorization, &self.login].into_iter().any(is_role)
+    }
+
     /// The schemas that the search path names.
     pub fn path(&self) -> Vec<String> {
         let mut is_quoted = false;

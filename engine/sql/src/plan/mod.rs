@@ -15,7 +15,7 @@ use self::body::Body;
 use self::lessons::Lessons;
 use crate::algebra::Node;
 use crate::binder::{Binder, Locals};
-use crate::catalog::{Catalog, Seen, has_privileges, is_unchanged};
+use crate::catalog::{Catalog, Seen, holds_today, is_unchanged};
 use crate::dml::Writing;
 use crate::error::Failure;
 use crate::executor::output::Output;
@@ -106,13 +106,14 @@ impl Plan {
             return Err(failure);
         }
         let computed = matches!(node, ast::Node::Show(_) | ast::Node::Types(_));
-        let momentary = binder.is_momentary() || computed || matches!(body, Body::Direct(_));
+        let momentary =
+            binder.is_momentary() || catalog.has_mixed_times() || computed || matches!(body, Body::Direct(_));
         let (optimized, has_locks) = (environment.options.optimize, binder.has_locks());
         let uses = binder.uses;
         let has_routines = !uses.routines.take().is_empty() || matches!(body, Body::Call(..));
         let interpreter = (has_routines || uses.may_write.get()).then(new_interpreter);
         let seen = catalog.into_seen();
-        let current = Latch::new(txn.schema().filter(|_| txn.present().is_none() || !has_privileges(&seen)));
+        let current = Latch::new(txn.schema());
         Ok(Self {
             body,
             seen,
@@ -164,12 +165,13 @@ impl Plan {
             && self.lookup.1 == variables.temporary()
     }
 
+    /// Whether a valid plan is also allowed by the rights of today, if the transaction has an old snapshot.
+    pub(crate) fn holds_today(&self, txn: &dyn Transaction, environment: Environment<'_>) -> Result<bool> {
+        holds_today(&self.seen, txn, environment.variables)
+    }
+
     /// Whether the catalog entries that the plan depends on are unchanged.
     fn is_current(&self, txn: &dyn Transaction) -> Result<bool> {
-        // The past is read with the privileges of the present, which the plan may not know.
-        if txn.present().is_some() && has_privileges(&self.seen) {
-            return Ok(false);
-        }
         let snapshot = txn.schema();
         let known = *self.current.read();
         if snapshot.zip(known).is_some_and(|(snapshot, known)| snapshot.has_schema_of(&known)) {

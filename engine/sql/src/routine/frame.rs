@@ -180,6 +180,7 @@ impl<'a> Frame<'a> {
             && planned.places.iter().all(|(place, datatype)| self.variables[place.slot].datatype == *datatype)
             && planned.plan.suits(self.environment())
             && planned.plan.is_valid(&[], &*self.txn, self.outer.options)?
+            && planned.plan.holds_today(&*self.txn, self.environment())?
         {
             return Ok(Some(planned));
         }

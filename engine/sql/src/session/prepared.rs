@@ -168,6 +168,7 @@ impl Prepared {
         if let Some(planned) = cached
             && planned.plan.suits(environment)
             && planned.plan.is_valid(params, txn, environment.options)?
+            && planned.plan.holds_today(txn, environment)?
         {
             return Ok(planned);
         }
@@ -192,6 +193,7 @@ impl Prepared {
         let cached = self.plan.read().clone().filter(|it| it.plan.param_types() == types && it.plan.suits(environment));
         if let Some(planned) = cached
             && planned.plan.is_valid(params, txn, environment.options)?
+            && planned.plan.holds_today(txn, environment)?
         {
             return Ok(Some(planned));
         }

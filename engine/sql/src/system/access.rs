@@ -198,7 +198,10 @@ impl<'a> Question<'a> {
         let (catalog, (user, rest)) = (reader.caller.catalog()?, args.split_at(args.len() - count - 1));
         let user = match user.first() {
             None => Some(catalog.user()?),
-            Some(Value::Integer(oid)) => reader.roles.iter().find(|role| role_oid(role.id) == *oid).cloned(),
+            Some(Value::Integer(oid)) => {
+                let listed = reader.roles.iter().find(|role| role_oid(role.id) == *oid);
+                listed.map(|role| catalog.role_numbered(role.id, &role.name)).transpose()?
+            }
             Some(name) if name.to_string() == "public" => None,
             Some(name) => Some(catalog.must_role(&name.to_string())?),
         };

@@ -1,15 +1,16 @@
 //! `information_schema`: what standard SQL says about objects.
 //!
-//! It lists user objects only, whatever the privileges of the session are. As in PostgreSQL, it leaves out materialized
-//! views, and the temporary tables of other sessions.
+//! It lists user objects only, and of these what the user [may see](super::sight). As in PostgreSQL, it leaves out
+//! materialized views, and the temporary tables of other sessions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::constraints::{self, Constraint, What};
 use super::relations::{self, numbered};
+use super::sight::Sight;
 use super::types::{self, Type};
 use super::{DATABASE, Item, Kind, Known, Listing, Reader, Result, access, definitions, routines, triggers};
-use crate::catalog::View;
+use crate::catalog::{EVERYBODY, View, WITHHELD};
 use crate::names::{PUBLIC, QualifiedName, SUPERUSER, TEMPORARY};
 use crate::schema::sequence::Sequence;
 use crate::schema::{Column, Deferral, Event, ForeignKey, Identity, Parameter, Privilege, Routine, Table};
@@ -32,11 +33,13 @@ fn yes(truth: bool) -> &'static str {
 }
 
 pub(super) fn rows(reader: Reader<'_>, name: &str) -> Result<Vec<Known>> {
+    let sight = &Sight::of(reader)?;
     if name == "schemata" {
-        return Ok(schemas(&reader));
+        return Ok(schemas(&reader, sight));
     }
     let (mut rows, identities) = (Vec::new(), identities(&reader));
-    for item in reader.items().filter(|item| !reader.is_of_others(item.schema())) {
+    for item in reader.items().filter(|item| !reader.is_of_others(item.schema()) && sight.lists(name, item)) {
+        let shows_code = sight.owns(item);
         match (name, &item.kind, &item.view) {
             (_, Kind::Table(_), Some(_)) => {}
             ("tables", Kind::Table(_) | Kind::View, _) => rows.push(table(item)),
@@ -45,22 +48,29 @@ pub(super) fn rows(reader: Reader<'_>, name: &str) -> Result<Vec<Known>> {
                 let columns = reader.view_columns(view)?;
                 rows.extend(columns.iter().zip(1..).map(|(own, at)| column(&reader, &view.name, at, own)));
             }
-            ("views", _, Some(own)) => rows.push(view(reader, own)?),
-            ("view_table_usage", _, Some(view)) => rows.extend(used_tables(reader, view)?),
+            ("views", _, Some(own)) => rows.push(view(reader, own, shows_code)?),
+            ("view_table_usage", _, Some(view)) => rows.extend(used_tables(reader, view, sight)?),
             ("sequences", Kind::Sequence(own), _) => rows.extend(sequence(&reader, own)),
             ("domains", Kind::Domain(Table { columns, .. }), _) => rows.push(row! {
                 named!("domain", item.name), column_type(&reader, &columns[0]);
                 domain_default: reader.default(&columns[0])?, dtd_identifier: "1",
             }),
-            ("routines", Kind::Routine(own), _) => rows.push(routine(&reader, item, own)),
-            ("parameters", Kind::Routine(routine), _) => rows.extend(parameters(reader, item, routine)?),
-            ("triggers", Kind::Table(table), _) => rows.extend(triggers(reader, table)?),
+            ("routines", Kind::Routine(own), _) => rows.push(routine(&reader, item, own, shows_code)),
+            ("parameters", Kind::Routine(routine), _) => rows.extend(parameters(reader, item, routine, shows_code)?),
+            ("triggers", Kind::Table(table), _) => rows.extend(triggers(reader, table, shows_code)?),
             ("table_privileges" | "role_table_grants", Kind::Table(_) | Kind::View, _) => {
-                rows.extend(privileges(&reader, item));
+                let is_shown = |role| sight.has_role(role) || role == EVERYBODY && name == "table_privileges";
+                rows.extend(privileges(&reader, item, |grantee| shows_code || is_shown(grantee)));
             }
             _ => {
                 for constraint in constraints::of(item) {
-                    rows.extend(of_constraint(reader, name, &constraint)?);
+                    // These two views describe the table that a constraint uses, and are for the owner of that.
+                    let used =
+                        if let What::Foreign(key) = constraint.what { reader.named(&key.parent()) } else { Some(item) };
+                    let is_usage = matches!(name, "constraint_column_usage" | "constraint_table_usage");
+                    if !is_usage || used.is_some_and(|used| sight.owns(used)) {
+                        rows.extend(of_constraint(reader, name, &constraint)?);
+                    }
                 }
             }
         }
@@ -68,8 +78,12 @@ pub(super) fn rows(reader: Reader<'_>, name: &str) -> Result<Vec<Known>> {
     Ok(rows)
 }
 
-fn schemas(listing: &Listing) -> Vec<Known> {
-    let rows = listing.schemas.iter().map(|(name, oid)| {
+fn schemas(listing: &Listing, sight: &Sight) -> Vec<Known> {
+    let is_shown = |(name, oid): &(&String, &i64)| match listing.item(**oid) {
+        Some(item) => sight.lists("schemata", item),
+        None => !listing.is_of_others(name) || sight.has_role(0),
+    };
+    let rows = listing.schemas.iter().filter(is_shown).map(|(name, oid)| {
         let owner = listing.item(*oid).and_then(|item| listing.owner_name(item)).unwrap_or(SUPERUSER);
         row! { catalog_name: DATABASE, schema_name: name.as_str(), schema_owner: owner }
     });
@@ -165,18 +179,20 @@ fn column_type(listing: &Listing, column: &Column) -> Known {
     row! { row! { data_type: kind }, figures, named!("udt", full); }
 }
 
-fn view(reader: Reader<'_>, view: &View) -> Result<Known> {
+fn view(reader: Reader<'_>, view: &View, shows_code: bool) -> Result<Known> {
     Ok(row! {
         named!("table", view.name);
-        view_definition: relations::definition(reader, view)?, check_option: "NONE", is_updatable: "NO",
+        view_definition: shows_code.then(|| relations::definition(reader, view)).transpose()?,
+        check_option: "NONE", is_updatable: "NO",
         is_insertable_into: "NO", is_trigger_updatable: "NO", is_trigger_deletable: "NO",
         is_trigger_insertable_into: "NO",
     })
 }
 
-fn used_tables(reader: Reader<'_>, view: &View) -> Result<Vec<Known>> {
+fn used_tables(reader: Reader<'_>, view: &View, sight: &Sight) -> Result<Vec<Known>> {
     let mentions = reader.describe_view(view)?.mentions;
     let used = view.shapes.iter().filter(|(table, _)| mentions.iter().any(|mention| mention.name == *table));
+    let used = used.filter(|(table, _)| reader.named(table).is_some_and(|table| sight.owns(table)));
     Ok(used.map(|(table, _)| row! { named!("view", view.name), named!("table", table); }).collect())
 }
 
@@ -197,7 +213,7 @@ fn specific(item: &Item) -> Known {
     named!("specific", item.name.beside(&format!("{}_{}", item.bare(), item.oid)))
 }
 
-fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
+fn routine(listing: &Listing, item: &Item, routine: &Routine, shows_code: bool) -> Known {
     let result = routine.returns.as_ref().and_then(|of| types::find(listing, routines::type_oid(listing, of)));
     let (language, attributes) = (routines::language(routine).1.to_uppercase(), &routine.attributes);
     let kind = match result.map(|of| type_names(listing, of)) {
@@ -209,7 +225,8 @@ fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     };
     row! {
         specific(item), named!("routine", item.name), kind;
-        routine_body: if language == "SQL" { "SQL" } else { "EXTERNAL" }, routine_definition: unmarked(&routine.body),
+        routine_body: if language == "SQL" { "SQL" } else { "EXTERNAL" },
+        routine_definition: shows_code.then(|| unmarked(&routine.body)),
         external_language: language, parameter_style: "GENERAL",
         is_deterministic: yes(attributes.volatility == Volatility::Immutable), sql_data_access: "MODIFIES",
         schema_level_routine: "YES", max_dynamic_result_sets: 0,
@@ -218,29 +235,34 @@ fn routine(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     }
 }
 
-fn parameters(reader: Reader<'_>, item: &Item, routine: &Routine) -> Result<Vec<Known>> {
+fn parameters(reader: Reader<'_>, item: &Item, routine: &Routine, shows_code: bool) -> Result<Vec<Known>> {
     let row = |(Parameter { name: called, mode, datatype, default }, position): (&Parameter, i64)| {
         let of = types::find(&reader, routines::type_oid(&reader, datatype));
         let unknown = || ("", QualifiedName::of_schema(PUBLIC));
         let (kind, full) = of.map_or_else(unknown, |of| type_names(&reader, of));
+        let default = default.as_ref().filter(|_| shows_code);
         Ok(row! {
             specific(item), named!("udt", full);
             ordinal_position: position,
             parameter_mode: [super::when(mode.is_input(), "IN"), super::when(mode.is_output(), "OUT")].concat(),
             is_result: "NO", as_locator: "NO", parameter_name: (!called.is_empty()).then_some(called.as_str()),
             data_type: kind, dtd_identifier: position,
-            parameter_default: default.as_ref().map(|text| reader.expression(None, text, false)).transpose()?,
+            parameter_default: default.map(|text| reader.expression(None, text, false)).transpose()?,
         })
     };
     routine.parameters.iter().zip(1..).map(row).collect()
 }
 
-fn triggers(reader: Reader<'_>, table: &Table) -> Result<Vec<Known>> {
+fn triggers(reader: Reader<'_>, table: &Table, shows_code: bool) -> Result<Vec<Known>> {
     let (mut rows, mut orders) = (Vec::new(), BTreeMap::new());
     for trigger in &table.extras.triggers {
         let ((timing, level, action), [old, new]) = (triggers::words(&reader, trigger), &trigger.transition_tables);
-        let condition =
-            trigger.condition.as_ref().map(|text| reader.expression(Some(table), text, false)).transpose()?;
+        let condition = trigger
+            .condition
+            .as_ref()
+            .filter(|_| shows_code)
+            .map(|text| reader.expression(Some(table), text, false))
+            .transpose()?;
         for event in trigger.events.iter().filter(|event| **event != Event::Truncate) {
             let order = orders.entry((event, timing, level)).and_modify(|order| *order += 1).or_insert(1_i64);
             rows.push(row! {
@@ -255,9 +277,14 @@ fn triggers(reader: Reader<'_>, table: &Table) -> Result<Vec<Known>> {
     Ok(rows)
 }
 
-fn privileges(listing: &Listing, item: &Item) -> impl Iterator<Item = Known> {
+fn privileges(listing: &Listing, item: &Item, is_shown: impl Fn(u32) -> bool) -> impl Iterator<Item = Known> {
     let mut grants = BTreeSet::from(Privilege::OF_TABLES.map(|privilege| (item.properties.owner, privilege)));
     grants.extend(item.properties.grants.iter().flatten());
+    let withheld: Vec<_> =
+        grants.extract_if(.., |(role, _)| *role == WITHHELD).map(|(_, privilege)| privilege).collect();
+    grants.retain(|(role, privilege)| {
+        is_shown(*role) && !(*role == item.properties.owner && withheld.contains(privilege))
+    });
     grants.into_iter().map(|(role, privilege)| {
         row! {
             named!("table", item.name);

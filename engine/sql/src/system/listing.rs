@@ -137,6 +137,7 @@ impl Item {
 fn items(catalog: &Catalog<'_>, wanted: Option<&BTreeSet<Wanted>>) -> Result<Vec<Item>> {
     let read = catalog.to_show();
     let objects = wanted.map_or_else(|| catalog.objects(read), |wanted| part::objects(catalog, wanted))?;
+    objects.iter().try_for_each(|(name, object)| catalog.check_old_listed(name, object))?;
     let mut items = Vec::new();
     for (name, object) in [(QualifiedName::of_schema(PUBLIC), Object::Schema(0))].into_iter().chain(objects) {
         let mut view = View::of(&object);

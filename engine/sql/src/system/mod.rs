@@ -40,6 +40,7 @@ mod policies;
 pub(crate) mod references;
 mod relations;
 pub(crate) mod routines;
+mod sight;
 pub(crate) mod sizes;
 mod tables;
 mod texts;

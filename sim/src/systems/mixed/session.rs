@@ -60,6 +60,10 @@ impl View {
     pub fn has_written(&self, key: u64) -> bool {
         self.own.contains_key(&key)
     }
+
+    pub fn own_appends(&self, key: u64) -> usize {
+        self.own.get(&key).map_or(0, Vec::len)
+    }
 }
 
 impl<'m, 'd> Session<'m, 'd> {

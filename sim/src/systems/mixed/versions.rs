@@ -13,7 +13,7 @@ use super::{Failure, Request};
 pub const SETUP: &str = "CREATE TABLE versions (k int PRIMARY KEY, items text NOT NULL)";
 
 /// The numbers are keys of the history, beyond those of the tables of lists.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     Bulk = 20_000,
     Policy,

@@ -79,6 +79,7 @@ pub struct Shared {
     ids: ids::Seen,
     last_ownership: locks::LastOwnership,
     past: past::Commits,
+    roles: roles::Changes,
     sequences: sequences::Taken,
 }
 

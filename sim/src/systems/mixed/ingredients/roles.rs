@@ -2,6 +2,11 @@
 //!
 //! The role `reader` has `moving` by a grant, and `lists` through its group, where a policy hides a third of the rows. Its queries
 //! have the same texts as those of the superuser, so both meet in the caches.
+//!
+//! A transaction that keeps its snapshot gets the rights of the present, whose versions it cannot read. So each change is also
+//! noted in [`Changes`].
+
+use std::cell::RefCell;
 
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
@@ -10,7 +15,7 @@ use super::{Ingredient, Place};
 use crate::systems::mixed::lists::{Read, Table};
 use crate::systems::mixed::session::Session;
 use crate::systems::mixed::versions::Subject;
-use crate::systems::mixed::work::Choices;
+use crate::systems::mixed::work::{Choices, Level};
 use crate::systems::mixed::{Failure, Mix};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +24,16 @@ pub enum Action {
     ChangeAccess(Table),
     ChangePolicy,
     Read(Read),
+}
+
+/// The changes that transactions have begun.
+pub type Changes = RefCell<Vec<Change>>;
+
+pub struct Change {
+    subject: Subject,
+    version: i64,
+    /// How many versions come before it, if it commits.
+    place: usize,
 }
 
 impl Ingredient for Action {
@@ -59,12 +74,12 @@ impl Ingredient for Action {
         let sql = match *self {
             Self::Read(read) => return judge_read(session, read).await,
             Self::ChangePolicy => {
-                let hidden = Subject::Policy.renew(session).await? % 3;
+                let hidden = renew(Subject::Policy, session).await? % 3;
                 format!("ALTER POLICY thirds ON lists USING (k % 3 <> {hidden})")
             }
             Self::ChangeAccess(table) => {
                 let (subject, granted) = access(table);
-                if allows(subject.renew(session).await?) {
+                if allows(renew(subject, session).await?) {
                     format!("GRANT {granted} TO reader")
                 } else {
                     format!("REVOKE {granted} FROM reader")
@@ -73,6 +88,26 @@ impl Ingredient for Action {
         };
         session.query(&sql).await.map(drop)
     }
+}
+
+async fn renew(subject: Subject, session: &mut Session<'_, '_>) -> Result<i64, Failure> {
+    let version = subject.renew(session).await?;
+    let place = subject.read(session).await?.len() - 1;
+    session.mix.ingredients.roles.borrow_mut().push(Change { subject, version, place });
+    Ok(version)
+}
+
+/// The versions that may have been the present one since the read that returned `before`.
+async fn in_force(subject: Subject, session: &mut Session<'_, '_>, before: &[i64]) -> Result<Vec<i64>, Failure> {
+    let mut versions = subject.since(session, before).await?;
+    if matches!(session.level(), Some(Level::RepeatableRead | Level::Serializable)) {
+        let changes = session.mix.ingredients.roles.borrow();
+        // Without locks, another transaction can commit a version in the place of an own one.
+        let own = session.view().own_appends(subject as u64);
+        let later = changes.iter().filter(|change| change.subject == subject && change.place + own >= before.len());
+        versions.extend(later.map(|change| change.version));
+    }
+    Ok(versions)
 }
 
 /// What lets the role read a table: its versions, and its name in GRANT.
@@ -93,13 +128,13 @@ async fn judge_read(session: &mut Session<'_, '_>, read: Read) -> Result<(), Fai
     let accesses = subject.read(session).await?;
     let policies = Subject::Policy.read(session).await?;
     let found = read_as_reader(session, read).await?;
-    let accesses = subject.since(session, &accesses).await?;
+    let accesses = in_force(subject, session, &accesses).await?;
     let is_right = accesses.iter().any(|version| allows(*version) == found.is_some());
     session.require(is_right, "privilege", || {
         format!("with the versions {accesses:?} of its access, the role gets {found:?} of {}", table.name())
     })?;
     let Some(found) = found else { return Ok(()) };
-    let policies = Subject::Policy.since(session, &policies).await?;
+    let policies = in_force(Subject::Policy, session, &policies).await?;
     let explains = |policy: &i64| {
         let visible = read.rows.ks(session.mix).filter(|k| table == Table::Moving || *k as i64 % 3 != policy % 3);
         visible.map(|k| table.key(k)).eq(found.iter().copied())

@@ -2,7 +2,7 @@
 //! may do. They send the same texts, so they share their plans, and each plan outlives many changes.
 //!
 //! A view and a SECURITY DEFINER function read the table with the privileges of their owners. Who may not read the table must not
-//! learn its keys from `pg_locks` either.
+//! learn its keys from `pg_locks` either. A transaction whose snapshot is older than a change must obey it too.
 
 use std::collections::BTreeSet;
 
@@ -68,6 +68,10 @@ const STATEMENTS: [(&str, Object, &[&str]); 23] = [
     ("CREATE SEQUENCE s.new", Schema, &["CREATE"]),
 ];
 
+/// For a transaction that has begun before the last change.
+const QUERIES: [(&str, Object); 3] =
+    [("SELECT n FROM s.t", Table), ("SELECT n FROM v", View), ("SELECT f()", Function)];
+
 struct Role {
     name: String,
     inherits: bool,
@@ -99,7 +103,16 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         let statements = [scene.choose(&STATEMENTS), scene.choose(&STATEMENTS)];
         for _ in 0..CHANGES_PER_STEP {
             let object = scene.choose(&[statements[0].1, statements[0].1, statements[1].1, Table, Schema]);
+            let keeps_snapshot = scene.one_in(3);
+            if keeps_snapshot {
+                clients[0].set_up("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")?;
+            }
             superuser.set_up(&model.change(scene, object))?;
+            if keeps_snapshot {
+                let (sql, object) = scene.choose(&QUERIES);
+                let needed = if object == Function { "EXECUTE" } else { "SELECT" };
+                attempt(&mut clients[0], sql, model.allows(0, sql, object, &[needed]))?;
+            }
             for (sql, object, needed) in statements {
                 let user = scene.choose(&[0, 0, 1]);
                 attempt(&mut clients[user], sql, model.allows(user, sql, object, needed))?;
