@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use engine::sql::client::{self as syntax, Direction, Execute};
-use engine::sql::{self, Category};
+use engine::sql::{self, Category, Kind};
 
 use crate::client::{LIMITS, Statement};
 use crate::copy::Copy;
@@ -44,6 +44,11 @@ impl Command {
             syntax::Command::DiscardPlans => Self::Preparation(Preparation::DiscardPlans),
             other => return Err(unknown(&other)),
         })
+    }
+
+    /// Whether a failed transaction accepts it.
+    pub fn ends_failure(&self) -> bool {
+        matches!(self, Self::Statement(Statement { kind: Kind::Commit | Kind::Rollback | Kind::RollbackTo(_), .. }))
     }
 
     /// Frees its syntax tree. The node then parses the text itself.

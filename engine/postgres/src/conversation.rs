@@ -183,6 +183,9 @@ impl<'w> Conversation<'w> {
 
     /// Runs the statements of a text, up to the first one that fails.
     async fn query(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        // PostgreSQL runs the text as the unnamed statement and portal.
+        self.statements.remove("");
+        self.portals.remove("");
         let text = &self.wire.sql(bytes)?;
         // Parse all of them first, so that none runs if there is a syntax error.
         let commands = if let Some(known) = self.repeated.get(SentIn::Query, text) {

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
-use engine::sql::client::Fetch;
+use engine::sql::client::{Fetch, statements};
 use engine::sql::memory::Reservation;
 use engine::sql::types::{Column, DataType, Value};
 use engine::sql::{Description, Kind, Output, SqlState};
@@ -129,16 +129,28 @@ impl Conversation<'_> {
     }
 
     async fn parse(&mut self, name: String, sql: &[u8], oids: &[u32]) -> Result<(), Failure> {
-        let query = self.wire.sql(sql)?;
+        if name.is_empty() {
+            self.statements.remove("");
+        }
+        let mut query = self.wire.sql(sql)?;
         let command = if let Some((known, _)) = self.repeated.get(SentIn::Parse, &query) {
             known
         } else {
-            let command = self.session.port.parse(&query, Command::parse).await?;
+            let mut command = self.session.port.parse(&query, Command::parse).await?;
+            if command.is_err()
+                && let Some(only) = Box::pin(self.session.port.parse(&query, without_empty_statements)).await?
+            {
+                query = only.into();
+                command = Box::pin(self.session.port.parse(&query, Command::parse)).await?;
+            }
             let command = command.map_err(|error| Report::from(error).within(&query, &query));
             let command = command.inspect_err(|_| self.watch(|watch, status| watch.reject(&query, status)))?;
             self.repeated.offer(SentIn::Parse, &query, &command, 0..query.len());
             command
         };
+        if !matches!(command, Command::Empty) && !command.ends_failure() {
+            self.session.check_failed()?;
+        }
         self.add_prepared(name, query.into(), command, oids)?;
         self.wire.put(&Backend::ParseComplete)
     }
@@ -172,7 +184,14 @@ impl Conversation<'_> {
         let (name, portal) = (bind.statement, bind.portal);
         let formats = Formats { codes: bind.param_formats, described: Vec::new() };
         let param = |params: &[Parameter], position: usize| params.get(position).copied().unwrap_or_default();
-        let params = &self.prepared(&name)?.params;
+        let Prepared { params, command, .. } = self.prepared(&name)?;
+        if !command.ends_failure() {
+            self.session.check_failed()?;
+        }
+        if !portal.is_empty() && self.portals.contains_key(&portal) {
+            let report = Report::error(SqlState::DUPLICATE_CURSOR, format!("the portal {portal:?} exists already"));
+            return Err(report.with_hint("close it first").into());
+        }
         // A binary value says nothing without its type.
         if (0..bind.params.len()).any(|position| formats.is_binary(position) && param(params, position).oid == 0) {
             Box::pin(self.types_of_statement(&name)).await?;
@@ -432,4 +451,12 @@ impl Conversation<'_> {
 
 fn no_portal(name: &str) -> Report {
     Report::error(SqlState::INVALID_CURSOR_NAME, format!("there is no portal {name:?}"))
+}
+
+/// For a text like `;SELECT 1;;`, its only statement. Spaces keep it in its place, for the positions of errors.
+fn without_empty_statements(text: &str) -> Option<String> {
+    let [only] = statements(text)[..] else { return None };
+    let before = &text[..only.as_ptr().addr() - text.as_ptr().addr()];
+    (only.len() < text.len())
+        .then(|| before.chars().map(|c| if c == '\n' { c } else { ' ' }).chain(only.chars()).collect())
 }

@@ -279,6 +279,24 @@ fn fetch_and_move_start_a_portal() {
 }
 
 #[test]
+fn parse_and_bind_accept_what_postgres_accepts() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    let run = |sql| messages![parse("", sql), bind("", &[], &[]), execute("", 0), Sync::new()];
+    assert_eq!(raw.ask(&run("; ;SELECT 1;;")), "ParseComplete BindComplete \"1\" [SELECT 1] Idle");
+    assert_eq!(raw.ask(&run(";SELECT 1; SELECT 2")), "ERROR:42601 Idle");
+    // A simple query takes the place of the unnamed statement.
+    raw.ask(&run("SELECT 1"));
+    raw.ask(&messages![query("BEGIN; SAVEPOINT s")]);
+    assert_eq!(raw.ask(&messages![bind("", &[], &[]), Sync::new()]), "ERROR:26000 Error");
+    assert_eq!(raw.ask(&messages![parse("", "SELECT 1"), Sync::new()]), "ERROR:25P02 Error");
+    assert_eq!(raw.ask(&run("ROLLBACK TO s")), "ParseComplete BindComplete [ROLLBACK] Transaction");
+    let twice = messages![parse("", "SELECT 1"), bind("p", &[], &[]), bind("p", &[], &[]), Sync::new()];
+    assert_eq!(raw.ask(&twice), "ParseComplete BindComplete ERROR:42P03 Error");
+    assert_eq!(raw.ask(&messages![bind("", &[], &[]), Sync::new()]), "ERROR:25P02 Error");
+}
+
+#[test]
 fn a_portal_gives_its_rows_in_portions() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);

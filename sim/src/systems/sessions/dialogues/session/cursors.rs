@@ -241,11 +241,13 @@ impl Model {
     pub fn portal_message(&mut self, message: PortalMessage, is_last: bool) -> Outcome {
         match message {
             PortalMessage::BindUnnamed { name, query, is_binary } => {
+                self.check_bind(name)?;
                 let statement = self.session.new_prepared(query);
                 self.session.add_portal(name, statement, Options { is_binary, ..Options::default() }, None);
             }
             PortalMessage::BindPrepared(name, binding) => {
                 let mut statement = self.session.find_prepared(binding.name)?;
+                self.check_bind(name)?;
                 statement.query.argument = binding.argument;
                 self.session.add_portal(name, statement, Options::default(), None);
             }
@@ -261,6 +263,11 @@ impl Model {
             PortalMessage::Close(name) => self.session.portals[name] = None,
         }
         Ok(())
+    }
+
+    fn check_bind(&self, name: usize) -> Outcome {
+        self.check_not_failed()?;
+        require(self.session.portals[name].is_none(), "42P03")
     }
 
     fn end_portal(&mut self, name: usize) {

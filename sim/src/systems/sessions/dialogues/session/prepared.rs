@@ -152,12 +152,17 @@ impl Model {
 
     pub fn prepared_message(&mut self, message: PreparedMessage, is_last: bool) -> Outcome {
         match message {
-            PreparedMessage::Parse(name, query) => self.session.prepare(name, query)?,
+            PreparedMessage::Parse(name, query) => {
+                self.check_not_failed()?;
+                self.session.prepare(name, query)?;
+            }
             PreparedMessage::Describe(name) => {
                 self.described_columns = Some(self.describe(name)?);
                 self.answer.push(Said::Parameters(vec![INTEGER]));
             }
             PreparedMessage::Run(Binding { name, argument, .. }) => {
+                self.session.find_prepared(name)?;
+                self.check_not_failed()?;
                 let tag = self.run_prepared(name, argument, is_last)?;
                 self.answer.push(Said::Tag(tag));
             }

@@ -12,7 +12,7 @@ use super::notifications::Signal;
 use super::prepared::{PreparedCommand, PreparedMessage};
 use super::statement::Statement;
 use super::tables::{Query, Verb};
-use super::transactions::Block;
+use super::transactions::{Block, Control};
 use crate::systems::sessions::client::{Style, bind, execute, parse, query};
 use crate::systems::sessions::said::Said;
 use crate::systems::sessions::scene::Scene;
@@ -223,13 +223,23 @@ impl Model {
         self.described_columns = None;
         match request {
             Request::Unnamed { command, .. } => {
+                let is_accepted = matches!(
+                    command,
+                    Command::Misspelt
+                        | Command::Statement(Statement::Control(
+                            Control::Commit | Control::Rollback | Control::RollbackTo(_)
+                        ))
+                );
+                if !is_accepted {
+                    self.check_not_failed()?;
+                }
                 let tag = self.command(command, Style::Extended, is_last)?;
                 self.answer.push(Said::Tag(tag));
                 Ok(())
             }
             Request::Portal(message) => self.portal_message(*message, is_last),
             Request::Prepared(message) => self.prepared_message(*message, is_last),
-            Request::BadParameter => Err(Stop::Error("22P03")),
+            Request::BadParameter => self.check_not_failed().and(Err(Stop::Error("22P03"))),
         }
     }
 
