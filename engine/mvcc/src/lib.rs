@@ -223,6 +223,15 @@ pub trait Transaction {
     fn set(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), Error>;
     /// Buffers a removal. Fails in a read-only transaction.
     fn delete(&mut self, key: Vec<u8>) -> Result<(), Error>;
+    /// Lets even a read-only transaction write the keys with the prefix of a table. Nobody else may use that table, because the reads
+    /// of such a transaction are not validated.
+    #[doc(hidden)]
+    fn declare_private(&self, _table: &[u8]) {}
+    /// Whether a write of the key fails with [`Error::ReadOnly`].
+    #[doc(hidden)]
+    fn refuses_write(&self, _key: &[u8]) -> bool {
+        self.modes().1
+    }
     /// Marks the present state of the transaction's writes.
     fn savepoint(&self) -> Savepoint;
     /// Undoes all writes since the savepoint. Recorded reads stay, because the caller has seen their results.

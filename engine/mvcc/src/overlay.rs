@@ -40,7 +40,7 @@ pub fn with_writers<T, E: From<Error>>(
         return work(txn);
     }
     let first = txn.fresh_row();
-    let overlay = Overlay { keeps_notes: true, ..Overlay::new(txn, txn.modes().1, first) };
+    let overlay = Overlay { keeps_notes: true, ..Overlay::new(txn, false, first) };
     let result = work(&mut Handle { overlay: &overlay, end: usize::MAX })?;
     if check::is_on() {
         overlay.check_keys();
@@ -90,8 +90,12 @@ impl<'a> Overlay<'a> {
         assert_eq!(*self.keys.borrow(), keys, "the index of an overlay differs from its writes");
     }
 
+    fn refuses_write(&self, key: &[u8]) -> bool {
+        self.is_read_only || self.base.refuses_write(key)
+    }
+
     fn write(&self, key: Vec<u8>, change: Change) -> Result<(), Error> {
-        if self.is_read_only {
+        if self.refuses_write(&key) {
             return Err(Error::ReadOnly);
         }
         // A statement that fails needs its locks too, because it may succeed after a wait.
@@ -162,6 +166,14 @@ impl Transaction for Handle<'_> {
 
     fn delete(&mut self, key: Vec<u8>) -> Result<(), Error> {
         self.overlay.write(key, None)
+    }
+
+    fn declare_private(&self, table: &[u8]) {
+        self.overlay.base.declare_private(table);
+    }
+
+    fn refuses_write(&self, key: &[u8]) -> bool {
+        self.overlay.refuses_write(key)
     }
 
     fn savepoint(&self) -> Savepoint {

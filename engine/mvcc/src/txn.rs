@@ -77,6 +77,9 @@ pub struct Txn {
     /// See [`Txn::refuse_writes`].
     #[serde(default)]
     refuses_writes: bool,
+    /// See [`super::Transaction::declare_private`]. Each statement declares its tables again.
+    #[serde(skip)]
+    private_tables: RefCell<Vec<Vec<u8>>>,
 }
 
 /// What a transaction needs to grow beyond memory.
@@ -156,6 +159,7 @@ impl Txn {
             claims: None,
             notes: Vec::new(),
             refuses_writes: false,
+            private_tables: RefCell::default(),
         }
     }
 
@@ -321,8 +325,20 @@ impl Txn {
         !self.read_only && !self.alone && (read != Read::Data || self.isolation == Isolation::Serializable)
     }
 
+    pub(super) fn declare_private(&self, table: &[u8]) {
+        assert!(!self.past && super::space::is_data(table), "only rows of the present are private");
+        if self.refuses_write(table) {
+            self.private_tables.borrow_mut().push(table.to_vec());
+        }
+    }
+
+    #[inline]
+    pub(super) fn refuses_write(&self, key: &[u8]) -> bool {
+        self.is_read_only() && !self.private_tables.borrow().iter().any(|table| key.starts_with(table))
+    }
+
     pub(super) fn write(&mut self, key: Vec<u8>, value: Change) -> Result<(), Error> {
-        if self.is_read_only() {
+        if self.refuses_write(&key) {
             return Err(Error::ReadOnly);
         }
         if let Some(mut claims) = self.implicit_claims() {

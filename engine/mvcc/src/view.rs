@@ -292,6 +292,14 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.write(key, None)
     }
 
+    fn declare_private(&self, table: &[u8]) {
+        self.txn.declare_private(table);
+    }
+
+    fn refuses_write(&self, key: &[u8]) -> bool {
+        self.txn.refuses_write(key)
+    }
+
     fn savepoint(&self) -> Savepoint {
         self.txn.savepoint()
     }

@@ -316,9 +316,17 @@ impl<S: Storage> Session<S> {
         let mut txn = self.begin(prepared.statement().as_of(), self.state.variables().modes().0, true)?;
         let _release = Release(&self.hold);
         let result = work(&self.shared, &mut txn, self.state.variables());
+        let _spill = self.shared.spill_guard(&txn);
         let output = lock(&self.shared, &mut self.locker, &mut txn, self.state.variables(), result)?;
         if output.is_some() && has_effects(&txn) {
-            self.shared.commit_for((self.number, &self.inputs.inbox), &mut self.shared.committing.write(), txn)?;
+            // It can have written to temporary tables.
+            let (sender, has_writes) = ((self.number, &self.inputs.inbox), txn.has_writes());
+            let position = self.shared.commit_for(sender, &mut self.shared.committing.write(), txn)?;
+            if has_writes {
+                self.shared.publish(position)?;
+                self.inputs.committed(position);
+                self.has_committed = true;
+            }
         }
         Ok(output)
     }

@@ -54,6 +54,11 @@ impl<'a> Caller<'a> {
         self.txn().map(|txn| Catalog::of_session(txn, self.variables))
     }
 
+    /// See [`super::is_read_only_in`].
+    pub fn is_read_only_in(self, schema: &str) -> Result<bool, Error> {
+        self.txn().map(|txn| super::is_read_only_in(schema, txn, self.variables))
+    }
+
     /// The settings, with what the statement has set so far.
     pub fn variables(self) -> Result<Variables, Error> {
         self.note_asked();

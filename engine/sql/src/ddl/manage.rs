@@ -328,7 +328,7 @@ impl Change<'_> {
     }
 
     /// The full names of the tables.
-    pub(super) fn maintained(&self, objects: &[Name]) -> Result<Vec<Name>> {
+    fn maintained(&self, objects: &[Name]) -> Result<Vec<Name>> {
         let find = |name: &Name| {
             Ok(Name::of(
                 &self.must_subject(&Subject { kind: ObjectKind::Table, name: name.clone(), arguments: None })?.name,

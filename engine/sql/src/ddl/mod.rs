@@ -284,17 +284,8 @@ impl Change<'_> {
     }
 
     fn analyze(&mut self, names: &[ast::Name]) -> Result<()> {
-        let tables: Vec<Table> = if names.is_empty() {
-            let objects = self.catalog().objects(self.catalog().to_show())?;
-            let tables = objects.into_iter().filter_map(|(_, object)| match object {
-                Object::Table(table) => Some(table),
-                _ => None,
-            });
-            tables.collect()
-        } else {
-            names.iter().map(|name| self.table(name)).collect::<Result<_>>()?
-        };
-        for table in &tables {
+        for name in names {
+            let table = &self.table(name)?;
             self.statistics(table)?.put(self.txn, table.id)?;
         }
         Ok(())

@@ -67,10 +67,12 @@ impl Change<'_> {
                     }
                 }
             }
+            // Also for a temporary table, whose rows the transaction may have been allowed to write.
+            Node::Truncate(_) if self.txn.modes().1 => return Err(engine_mvcc::Error::ReadOnly.into()),
             Node::Truncate(truncate) => {
                 truncate.tables.iter_mut().try_for_each(|table| self.find(table, Some(Privilege::Truncate)))?;
             }
-            Node::Analyze(tables) => tables.iter_mut().try_for_each(|table| self.find(table, None))?,
+            Node::Analyze(tables) => *tables = self.own_tables(tables, "ANALYZE")?,
             _ => {}
         }
         Ok(node)

@@ -203,9 +203,13 @@ impl<'a> Writing<'a> {
     /// Announces writes of one kind. `columns` are those that UPDATE assigns.
     #[inline]
     pub fn begin(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
-        // PostgreSQL refuses the statement even if it finds no rows.
-        if self.environment.dialect() == Dialect::Postgres && self.txn.modes().1 {
-            return Err(mvcc::Error::ReadOnly.into());
+        if self.txn.modes().1 {
+            if !crate::catalog::is_read_only_in(target.table.schema_name(), self.txn, self.environment.variables) {
+                self.txn.declare_private(&target.table.whole_prefix());
+            } else if self.environment.dialect() == Dialect::Postgres {
+                // PostgreSQL refuses the statement even if it finds no rows.
+                return Err(mvcc::Error::ReadOnly.into());
+            }
         }
         if target.checks_call_routines && self.start_of_checks.is_none() {
             self.start_of_checks = Some(Past::at(self.start.unwrap_or_else(|| self.txn.savepoint())));

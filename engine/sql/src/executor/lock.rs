@@ -24,7 +24,7 @@ impl<'a> Lock<'a> {
         locks: &'a [RowLock],
     ) -> Result<Self, Failure> {
         for lock in locks {
-            intend_to_lock(ctx.txn()?, &lock.table)?;
+            intend_to_lock(ctx.txn()?, &lock.table, ctx.caller())?;
         }
         Ok(Self { ctx, input, keys, locks })
     }

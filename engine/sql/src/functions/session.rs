@@ -98,21 +98,21 @@ fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Se
     catalog.require(privileges[0], sequence.id, &sequence.name).map(|()| sequence)
 }
 
-fn check_writable(caller: Caller<'_>) -> Result<(), Error> {
-    if caller.txn()?.modes().1 {
-        return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot change a sequence in a read-only transaction"));
+fn writable(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
+    let sequence = to_use(name, privileges, caller)?;
+    if caller.is_read_only_in(&sequence.name.schema)? {
+        let message = "cannot change a sequence in a read-only transaction";
+        return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, message).into());
     }
-    Ok(())
+    Ok(sequence)
 }
 
 fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    check_writable(caller)?;
-    to_use(name, &[Privilege::Usage, Privilege::Update], caller)
+    writable(name, &[Privilege::Usage, Privilege::Update], caller)
 }
 
 fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    check_writable(caller)?;
-    to_use(name, &[Privilege::Update], caller)
+    writable(name, &[Privilege::Update], caller)
 }
 
 /// `violated` is the name of the first CHECK that is false, or NULL.

@@ -75,9 +75,9 @@ pub(crate) fn await_removal(txn: &dyn Transaction, key: &[u8]) -> bool {
 }
 
 /// Claims the intention to lock rows of a table.
-pub(crate) fn intend_to_lock(txn: &dyn Transaction, table: &Table) -> Result<(), Error> {
+pub(crate) fn intend_to_lock(txn: &dyn Transaction, table: &Table, caller: Caller<'_>) -> Result<(), Error> {
     let mut claims = claims(txn)?;
-    if txn.modes().1 {
+    if caller.is_read_only_in(table.schema_name())? {
         return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, "cannot lock rows in a read-only transaction"));
     }
     claims.implicit = true;

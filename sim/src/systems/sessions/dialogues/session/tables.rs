@@ -183,9 +183,9 @@ impl Model {
         }
         let table = self.session.resolve(query.table)?;
         if query.access() == Access::Writes {
-            // PostgreSQL lets a read-only transaction write temporary tables.
-            assume(table != Table::Temporary || !self.session.state.is_read_only)?;
-            self.check_writable()?;
+            if table != Table::Temporary {
+                self.check_writable()?;
+            }
             self.writes += 1;
         }
         let stored = self.session.state.rows_mut(table);
