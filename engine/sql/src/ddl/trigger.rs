@@ -9,11 +9,12 @@ use crate::binder::TSVECTOR_TRIGGER;
 use crate::catalog::put_table;
 use crate::dml::Writing;
 use crate::error::{Error, SqlState, fail};
-use crate::locking::{claim_placement, unclaimed};
+use crate::locking::{Writers, claim_placement, claim_table, unclaimed};
 use crate::names::{self, QualifiedName};
 use crate::schema::{Event, Privilege, Table, Trigger};
 use crate::syntax::ast::{Name, ObjectKind};
 use crate::syntax::parse_expression;
+use engine_mvcc::locks::Mode;
 
 fn position(table: &Table, name: &str) -> Result<usize> {
     let missing =
@@ -72,7 +73,11 @@ impl Change<'_> {
         if let (true, Ok(at)) = (replaces, position(&table, &trigger.name)) {
             trigger.comment = table.extras.triggers.remove(at).comment;
         }
-        self.put_trigger(table, trigger)
+        // As with a new index, only writers have to notice. Queries and FOR UPDATE go on.
+        claim_table(self.txn, &table, Mode::ShareRowExclusive);
+        Writers::Ordinary.fence(self.txn, &table)?;
+        Writers::BesideBuild.fence(self.txn, &table)?;
+        self.store_indexes(Self::with_trigger(table, trigger)?)
     }
 
     fn check_trigger(&self, table: &Table, trigger: &Trigger) -> Result<()> {
@@ -107,7 +112,7 @@ impl Change<'_> {
         Ok(())
     }
 
-    fn put_trigger(&mut self, mut table: Table, trigger: Trigger) -> Result<()> {
+    fn with_trigger(mut table: Table, trigger: Trigger) -> Result<Table> {
         let Err(at) = table.extras.triggers.binary_search_by(|other| other.name.cmp(&trigger.name)) else {
             return fail(
                 SqlState::DUPLICATE_OBJECT,
@@ -115,13 +120,13 @@ impl Change<'_> {
             );
         };
         table.extras.triggers.insert(at, trigger);
-        put_table(self.txn, table)
+        Ok(table)
     }
 
     pub(super) fn rename_trigger(&mut self, table: &Name, from: &str, to: &str) -> Result<()> {
         let mut table = self.table_of_trigger(table, None)?;
         let trigger = position(&table, from).map(|at| table.extras.triggers.remove(at))?;
-        self.put_trigger(table, Trigger { name: to.into(), ..trigger })
+        put_table(self.txn, Self::with_trigger(table, Trigger { name: to.into(), ..trigger })?)
     }
 
     pub(super) fn drop_trigger(&mut self, table: &Name, name: &str, if_exists: bool) -> Result<()> {
