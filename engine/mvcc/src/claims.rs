@@ -98,8 +98,18 @@ pub struct Mark {
     existing: usize,
 }
 
+/// What an earlier run of a statement has found in the way of a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// Another transaction has locked this very key.
+    Key,
+    /// Another transaction has locked a range around the key. Nobody knows whether it needs the key itself.
+    Range,
+}
+
 /// One run of a statement.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Attempt {
     pub known: Known,
     pub start: Mark,
@@ -110,6 +120,10 @@ pub struct Attempt {
     /// The rows that the statement locks FOR KEY SHARE, and that an earlier claim covers. That mode lets others update a row, so the
     /// statement has to look for newer versions of these too if it waits for another lock.
     pub relocked: BTreeSet<Lock>,
+    /// The rows that the statement has chosen and locked, and that a trigger has kept it from writing.
+    pub skipped: Vec<Key>,
+    /// Whether an escalated lock stands for one that the statement has claimed. See [`Claims::validated_rows`].
+    pub has_escalated: bool,
     /// The advisory locks of the session, if the statement has changed them.
     pub session: Option<Vec<Lock>>,
     /// Whether the statement asks for explicit locks.
@@ -245,7 +259,9 @@ impl Claims {
     /// Claims a lock to wait for.
     #[doc(hidden)]
     pub fn claim(&mut self, key: &[u8], mode: Mode) {
-        if !self.escalates(key, mode) {
+        if self.escalates(key, mode) {
+            self.attempt.has_escalated = true;
+        } else {
             self.add_key(List::Locks, key, mode);
         }
     }
@@ -268,6 +284,20 @@ impl Claims {
             self.attempt.at_once.insert(lock);
         }
         is_free
+    }
+
+    /// Why [`Claims::try_claim`] has returned false.
+    #[doc(hidden)]
+    pub fn obstacle(&self, key: &[u8], mode: Mode) -> Obstacle {
+        let lock = Lock::new(key, mode);
+        let mut others = self.attempt.known.busy.iter().flat_map(|busy| busy.conflicts(&lock));
+        if others.any(|((), other)| other.end.is_none()) { Obstacle::Key } else { Obstacle::Range }
+    }
+
+    /// The rows and index entries that the present run has added to the validated reads. Unlike locks, these never escalate.
+    #[doc(hidden)]
+    pub fn validated_rows(&self) -> impl Iterator<Item = &Lock> {
+        self.reads.iter().skip(self.attempt.start.reads).filter(|read| read.end.is_none() && space::is_data(&read.key))
     }
 
     /// Lets the commit validate a key that is locked in a mode.

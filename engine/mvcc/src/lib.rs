@@ -43,7 +43,7 @@ use std::sync::atomic::AtomicBool;
 
 pub use claims::Claims;
 #[doc(hidden)]
-pub use claims::{Known, Mark};
+pub use claims::{Known, Mark, Obstacle};
 #[doc(hidden)]
 pub use occupancy::Occupancy;
 #[doc(hidden)]
@@ -160,6 +160,14 @@ impl Eq for Snapshot {}
 /// A point in a transaction's writes to roll back to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Savepoint(usize, usize);
+
+impl Savepoint {
+    /// The number of the next write. A transaction numbers its writes from 0.
+    #[doc(hidden)]
+    pub fn writes(self) -> usize {
+        self.0
+    }
+}
 
 /// A unique number for a row: the transaction's snapshot, its count of numbers, and its identity. No two transactions
 /// at the same snapshot have the same identity.
@@ -323,6 +331,11 @@ pub trait Transaction {
     }
     /// A read-only view of the transaction as it was at a savepoint, without the writes since.
     fn past<'a>(&'a self, past: &'a mut Past) -> Box<dyn Transaction + 'a>;
+    /// For a view of the [past](Transaction::past): the [number](Savepoint::writes) of the first write to a key that it hides.
+    #[doc(hidden)]
+    fn first_hidden_write(&self, _key: &[u8]) -> Result<Option<usize>, Error> {
+        Ok(None)
+    }
     /// Another way into the transaction, which can write while this one reads. Only an overlay has it.
     fn writer(&self) -> Option<Box<dyn Transaction + '_>> {
         None

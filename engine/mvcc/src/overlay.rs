@@ -262,6 +262,11 @@ impl Transaction for Handle<'_> {
         Box::new(Self { end: self.end.min(past.savepoint), ..*self })
     }
 
+    fn first_hidden_write(&self, key: &[u8]) -> Result<Option<usize>, Error> {
+        let first = |positions: &Vec<usize>| positions.get(positions.partition_point(|&at| at < self.end)).copied();
+        Ok(self.overlay.keys.borrow().get(key).and_then(first))
+    }
+
     fn writer(&self) -> Option<Box<dyn Transaction + '_>> {
         Some(Box::new(Self { end: usize::MAX, ..*self }))
     }

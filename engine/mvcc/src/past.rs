@@ -24,8 +24,16 @@ pub struct Past {
     /// The numbers of writes that had spilled, and of all writes, when `hidden` was brought up to date.
     spilled: usize,
     known: usize,
-    /// The keys written since the savepoint, each with the transaction's earlier write to it, if there was one.
-    hidden: BTreeMap<Vec<u8>, Option<Change>>,
+    /// The keys written since the savepoint, unless those writes have spilled.
+    hidden: BTreeMap<Vec<u8>, Hidden>,
+}
+
+/// The first write to a key since the savepoint.
+#[derive(Debug)]
+struct Hidden {
+    number: usize,
+    /// The transaction's earlier write to the key, if there was one.
+    before: Option<Change>,
 }
 
 impl Past {
@@ -39,10 +47,11 @@ impl Past {
             self.spilled = txn.spilled_count();
             self.hidden.clear();
         }
-        for (key, before) in &txn.undo()[self.known.saturating_sub(self.spilled)..] {
+        let first = self.known.max(self.spilled);
+        for ((key, before), number) in txn.undo()[first - self.spilled..].iter().zip(first..) {
             // The first entry since the savepoint holds what the key was at the savepoint.
             if let btree_map::Entry::Vacant(entry) = self.hidden.entry(key.clone()) {
-                entry.insert(before.clone());
+                entry.insert(Hidden { number, before: before.clone() });
             }
         }
         self.known = txn.savepoint().0;
@@ -78,7 +87,7 @@ impl<S: Storage> Transaction for PastView<'_, S> {
             return check.read(key, read);
         }
         let own = match self.past.hidden.get(key) {
-            Some(before) => before.as_ref(),
+            Some(hidden) => hidden.before.as_ref(),
             None => self.txn.own(key),
         };
         if let Some(value) = own {
@@ -103,7 +112,7 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         // others.
         let hidden = &self.past.hidden;
         let bounds = (range.0.as_ref(), range.1.as_ref());
-        let before = hidden.range::<Vec<u8>, _>(bounds).filter_map(|(key, before)| Some((key, before.as_ref()?)));
+        let before = hidden.range::<Vec<u8>, _>(bounds).filter_map(|(key, first)| Some((key, first.before.as_ref()?)));
         let mut own: Vec<_> = self.txn.own_in(&range).filter(|(key, _)| !hidden.contains_key(*key)).collect();
         own.extend(before);
         own.sort_unstable_by_key(|(key, _)| *key);
@@ -165,6 +174,16 @@ impl<S: Storage> Transaction for PastView<'_, S> {
 
     fn past<'a>(&'a self, _: &'a mut Past) -> Box<dyn Transaction + 'a> {
         Box::new(Self { reader: self.reader, txn: self.txn, past: self.past })
+    }
+
+    fn first_hidden_write(&self, key: &[u8]) -> Result<Option<usize>, Error> {
+        let since = self.past.savepoint;
+        if let Some(spilled) = self.txn.spilled().filter(|spilled| spilled.count > since)
+            && let Some(sequence) = self.reader.with(|store| spilled.first_after(store.storage(), key, since))?
+        {
+            return Ok(Some(sequence - 1));
+        }
+        Ok(self.past.hidden.get(key).map(|hidden| hidden.number))
     }
 
     fn fresh_row(&mut self) -> RowNumber {

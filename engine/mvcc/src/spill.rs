@@ -177,6 +177,19 @@ impl Spilled {
         decoded((block.key(position), &block.value(position)?)).map(Some)
     }
 
+    /// The sequence number of the first write to a key that comes after another number, and is not undone.
+    pub fn first_after(&self, storage: &impl Storage, key: &[u8], after: usize) -> Result<Option<usize>, Error> {
+        let range = (Bound::Excluded(self.id.key(key, after)), Bound::Included(self.id.key(key, self.count)));
+        let mut pairs = Pairs::new(storage, self.id, range, false);
+        while let Some(found) = pairs.next()? {
+            let (_, sequence) = split(found.pair.0)?;
+            if self.last_kept(sequence) == sequence {
+                return Ok(Some(sequence));
+            }
+        }
+        Ok(None)
+    }
+
     /// The first key of a range that was written or read, also if that is undone.
     pub fn first_key(&self, storage: &impl Storage, range: &KeyRange) -> Result<Option<Vec<u8>>, Error> {
         Pairs::new(storage, self.id, self.id.range(range), false)

@@ -111,6 +111,10 @@ impl Statement<'_, '_> {
                     self.run(view, depth)?;
                     let read = if self.round.scene.one_in(2) { Self::look_up } else { Self::scan };
                     read(self, &*view.past(&mut past), writes)?;
+                    let key = self.round.last_key;
+                    let is_hidden = view.past(&mut past).first_hidden_write(&KEYS[key])?.is_some();
+                    let is_written = written(&self.model.writes[writes..]) & 1 << key != 0;
+                    self.round.compare("whether the past hides a write", &is_hidden, &is_written)?;
                 }
             }
             _ => {
