@@ -1,17 +1,18 @@
 //! Binds INSERT, UPDATE and DELETE: the affected rows as a query, and the expressions for their new values.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::from::{From, target};
 use super::once::extend;
 use super::query::check_width;
 use super::scope::{Named, Scope};
-use super::typed::assign;
+use super::typed::{Typed, assign};
 use super::{Binder, Check, Context, Result};
 use crate::algebra::{Expr, JoinKind, Node};
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
-use crate::schema::{Identity, Privilege, Rule, Table};
+use crate::schema::{Event, Identity, Modifiers, Privilege, Rule, Table};
 use crate::syntax::ast;
 use crate::types::Column;
 
@@ -27,12 +28,39 @@ pub(crate) struct Target {
     /// The generated and hidden columns, in the order of their evaluation.
     pub generated: Vec<Set>,
     pub triggers: Option<Arc<super::Triggers>>,
+    /// The columns for which COPY has neither a value nor a default.
+    pub left_out: Vec<usize>,
+}
+
+impl Target {
+    /// Without the checks that [spare](Check::spares) the values in the `kept` columns.
+    #[inline]
+    pub fn keeping(&self, kept: &[usize]) -> Cow<'_, Self> {
+        if kept.is_empty() { Cow::Borrowed(self) } else { self.sparing(|column| kept.contains(&column)) }
+    }
+
+    /// Like [`Target::keeping`]. A generated column gets a new value in any case.
+    pub fn sparing(&self, is_kept: impl Fn(usize) -> bool) -> Cow<'_, Self> {
+        let is_old = |column| is_kept(column) && !self.table.extras.generated.contains_key(&column);
+        if !self.checks.iter().any(|check| check.spares(is_old)) {
+            return Cow::Borrowed(self);
+        }
+        let mut target = self.clone();
+        target.checks.retain(|check| !check.spares(is_old));
+        Cow::Owned(target)
+    }
+
+    pub fn has_before_row_trigger(&self, event: Event) -> bool {
+        let mut all = self.triggers.iter().flat_map(|triggers| &triggers.all).map(|armed| &armed.trigger);
+        all.any(|trigger| trigger.is_before && trigger.is_for_each_row && trigger.events.contains(&event))
+    }
 }
 
 /// The RETURNING clause.
 #[derive(Clone, Debug)]
 pub(crate) struct Returning {
     pub columns: Vec<Column>,
+    pub modifiers: Vec<Modifiers>,
     pub exprs: Vec<Expr>,
 }
 
@@ -41,6 +69,8 @@ pub(crate) struct Insert {
     pub target: Target,
     /// Gives complete rows of the table, defaults included.
     pub source: Node,
+    /// The columns whose values [have their domain](has_domain) already.
+    pub kept: Vec<usize>,
     pub conflict: Option<OnConflict>,
     /// Reads the new row.
     pub returning: Option<Returning>,
@@ -55,9 +85,15 @@ pub(crate) struct Assignments {
     /// The queries that set several columns. Each gives a row value, which `values` read as a further column of the input.
     pub queries: Vec<Expr>,
     pub values: Vec<Set>,
+    /// The columns with a domain that keep their values, or get ones that [have it](has_domain) already.
+    pub kept: Vec<usize>,
 }
 
 impl Assignments {
+    pub fn columns(&self) -> Vec<usize> {
+        self.values.iter().map(|(column, _)| *column).collect()
+    }
+
     pub fn exprs(&self) -> impl Iterator<Item = &Expr> {
         self.queries.iter().chain(self.values.iter().map(|(_, value)| value))
     }
@@ -120,6 +156,7 @@ impl Binder<'_> {
             checks_call_routines,
             policies: None,
             triggers: None,
+            left_out: Vec::new(),
         })
     }
 
@@ -171,13 +208,14 @@ impl Binder<'_> {
         for position in 0..table.columns.len() {
             defaults.push(self.default_of(&table, position)?);
         }
-        let width = table.columns.len();
+        let (width, mut kept) = (table.columns.len(), Vec::new());
         let source = match &insert.source {
             ast::Source::Default => Node::Values { rows: vec![defaults], width },
             ast::Source::Values(values) => {
                 let scope = Scope::default();
                 let scoped = self.scoped(&scope, Context::default(), "VALUES");
                 let mut rows = Vec::with_capacity(values.len());
+                let mut with_domain = std::collections::BTreeMap::<usize, usize>::new();
                 // Without a column list a row may be short, but then all rows must be.
                 for row in values {
                     check_width(values, row)?;
@@ -190,12 +228,17 @@ impl Binder<'_> {
                     for (&position, value) in positions.iter().zip(values) {
                         if let Some(value) = value {
                             check_generated(&table, position, insert.overrides)?;
-                            row[position] = assign(scoped.bind(value)?, &table, position)
-                                .map_err(|error| error.at(value.position()))?;
+                            let typed = scoped.bind(value)?;
+                            if has_domain(&typed, &table, position) {
+                                *with_domain.entry(position).or_default() += 1;
+                            }
+                            row[position] =
+                                assign(typed, &table, position).map_err(|error| error.at(value.position()))?;
                         }
                     }
                     rows.push(row);
                 }
+                kept.extend(with_domain.into_iter().filter(|(_, count)| *count == rows.len()).map(|(at, _)| at));
                 Node::Values { rows, width }
             }
             ast::Source::Query(query) => {
@@ -205,6 +248,7 @@ impl Binder<'_> {
                 for (index, (&position, from)) in positions.iter().zip(&query.columns).enumerate() {
                     let value = from.typed(Expr::Column(index));
                     check_generated(&table, position, insert.overrides)?;
+                    kept.extend(has_domain(&value, &table, position).then_some(position));
                     exprs[position] = assign(value, &table, position)?;
                 }
                 super::select::project(query.node, exprs)
@@ -218,7 +262,7 @@ impl Binder<'_> {
         if let Some(guard) = self.guard(&table)? {
             guard.insert(&mut target, reads, updates)?;
         }
-        Ok(Insert { target, source, conflict, returning })
+        Ok(Insert { target, source, kept, conflict, returning })
     }
 
     fn conflict(&self, conflict: &ast::Conflict, table: &Table, alias: &str) -> Result<OnConflict> {
@@ -287,7 +331,7 @@ impl Binder<'_> {
         scoped: super::expression::Scoped<'_, '_>,
         width: usize,
     ) -> Result<Assignments> {
-        let mut set = Assignments::default();
+        let (mut set, mut copied) = (Assignments::default(), Vec::new());
         let position_of = |name: &str, earlier: &[Set]| -> Result<usize> {
             let position = table.column_position(name)?;
             if earlier.iter().any(|(other, _)| *other == position) {
@@ -305,8 +349,9 @@ impl Binder<'_> {
                 ast::Assignment::Value(name, Some(value)) => {
                     let position = position_of(name, &set.values)?;
                     check_generated(table, position, false)?;
-                    let expr =
-                        assign(scoped.bind(value)?, table, position).map_err(|error| error.at(value.position()))?;
+                    let typed = scoped.bind(value)?;
+                    copied.extend(has_domain(&typed, table, position).then_some(position));
+                    let expr = assign(typed, table, position).map_err(|error| error.at(value.position()))?;
                     set.values.push((position, expr));
                 }
                 ast::Assignment::Query(names, query) => {
@@ -316,11 +361,15 @@ impl Binder<'_> {
                     for (name, field) in names.iter().zip(fields) {
                         let position = position_of(name, &set.values)?;
                         check_generated(table, position, false)?;
+                        copied.extend(has_domain(&field, table, position).then_some(position));
                         set.values.push((position, assign(field, table, position)?));
                     }
                 }
             }
         }
+        let is_kept = |at: &usize| copied.contains(at) || set.values.iter().all(|(assigned, _)| assigned != at);
+        let with_domain = (0..table.columns.len()).filter(|&at| table.columns[at].details.domain.is_some());
+        set.kept = with_domain.filter(is_kept).collect();
         Ok(set)
     }
 
@@ -328,7 +377,7 @@ impl Binder<'_> {
         let table = self.table(&update.table, [(Privilege::Update, true)])?;
         let alias = update.alias.as_deref().unwrap_or(table.bare_name());
         let width = table.columns.len();
-        let (mut source, (columns, scope)) =
+        let (mut source, (columns, kept, scope)) =
             self.with(&update.with, update.recursive, Context::default(), &|context| {
                 let others = (&update.from[..], update.filter.as_ref());
                 let From { node, scope } = self.joined(&table, alias, others, context)?;
@@ -340,12 +389,13 @@ impl Binder<'_> {
                 let (stays, rest) = ((0..=width).map(Expr::Column), (width + 1..node.width()).map(Expr::Column));
                 let source =
                     super::select::project(extend(node, set.queries), stays.chain(values).chain(rest).collect());
-                Ok((source, (columns, scope)))
+                Ok((source, (columns, set.kept, scope)))
             })?;
         let returning = self.returning(update.returning.as_deref(), &table, &without_key(scope, width))?;
         let mut target = self.written(Arc::clone(&table))?;
-        let is_kept = |column| !columns.contains(&column) && !table.extras.generated.contains_key(&column);
-        target.checks.retain(|check| !check.spares(is_kept));
+        if let Cow::Owned(keeping) = target.keeping(&kept) {
+            target = keeping;
+        }
         let reads = self.reads_target.take();
         if let Some(guard) = self.guard(&table)? {
             guard.update(&mut target, &mut source, reads)?;
@@ -410,8 +460,15 @@ impl Binder<'_> {
         let Some(items) = items else { return Ok(None) };
         let (outputs, exprs) = self.scoped(scope, Context::default(), "RETURNING").returning(items)?;
         self.require_select(table, &exprs)?;
-        Ok(Some(Returning { columns: outputs.iter().map(super::Output::column).collect(), exprs }))
+        let modifiers = outputs.iter().map(|output| output.modifiers.clone()).collect();
+        Ok(Some(Returning { columns: outputs.iter().map(super::Output::column).collect(), modifiers, exprs }))
     }
+}
+
+/// Whether a value has the domain of a column already, so that no conversion checks it.
+fn has_domain(value: &Typed, table: &Table, position: usize) -> bool {
+    let column = &table.columns[position];
+    column.details.domain.is_some() && value.modifiers == Modifiers::of_column(column)
 }
 
 /// Fails if a column takes no value from the user.

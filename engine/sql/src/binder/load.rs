@@ -6,7 +6,7 @@ use crate::algebra::Expr;
 use crate::error::{Error, SqlState};
 use crate::schema::Privilege;
 use crate::syntax::ast;
-use crate::types::DataType;
+use crate::types::{DataType, Value};
 
 /// The first parameter is the line number of the first row, for errors. The values of the rows follow, one row after the
 /// other. A row without columns is one NULL.
@@ -63,6 +63,8 @@ impl Binder<'_> {
             let value = Typed { adapts: datatype == Some(DataType::Text), ..Typed::new(Expr::Column(index), datatype) };
             exprs.push(assign(value, &table, position)?);
         }
-        Ok(Load { target: self.written(table)?, columns, exprs })
+        let left_out =
+            (0..exprs.len()).filter(|&at| exprs[at] == Expr::Constant(Value::Null) && !columns.contains(&at));
+        Ok(Load { target: Target { left_out: left_out.collect(), ..self.written(table)? }, columns, exprs })
     }
 }

@@ -18,6 +18,8 @@ pub(crate) struct Merge {
     /// Gives the old row, its key, the number of the clause or NULL, and the new row.
     pub source: Node,
     pub clauses: Vec<Merging>,
+    /// For each clause, its [`Assignments::kept`](super::Assignments::kept).
+    pub kept: Vec<Vec<usize>>,
     /// The columns that any UPDATE assigns.
     pub columns: Vec<usize>,
 }
@@ -39,11 +41,11 @@ impl Binder<'_> {
             MergeAction::Nothing => Privilege::Select,
         });
         let table = self.table(&merge.table, needs.chain([Privilege::Select]).map(|privilege| (privilege, true)))?;
-        let (mut source, ()) = self.with(&merge.with, merge.recursive, Context::default(), &|context| {
+        let (mut source, kept) = self.with(&merge.with, merge.recursive, Context::default(), &|context| {
             let (alias, on) =
                 (merge.alias.as_deref().unwrap_or(&merge.table.name), ast::JoinCondition::On(merge.on.clone()));
             let joined = self.join(target(&table, alias), &merge.source, JoinKind::Right, &on, context.into())?;
-            Ok((self.merged(joined, &merge.clauses, &table, context)?, ()))
+            self.merged(joined, &merge.clauses, &table, context)
         })?;
         let clauses = merge.clauses.iter().map(|clause| match clause.action {
             MergeAction::Insert { .. } => Merging::Insert,
@@ -69,7 +71,7 @@ impl Binder<'_> {
             });
             guard.merge(&mut target, &mut source, &actions.collect::<Vec<_>>())?;
         }
-        Ok(Merge { target, source, columns, clauses: clauses.collect() })
+        Ok(Merge { target, source, kept, columns, clauses: clauses.collect() })
     }
 
     fn merged(
@@ -78,12 +80,12 @@ impl Binder<'_> {
         clauses: &[ast::When],
         table: &Table,
         context: Context<'_>,
-    ) -> Result<Node> {
+    ) -> Result<(Node, Vec<Vec<usize>>)> {
         let (key, chosen) = (table.columns.len(), node.width());
         let mut of_source = scope.clone();
         of_source.columns.retain(|column| column.position > key);
         let (mut choices, mut values) = (Vec::new(), vec![Vec::new(); key]);
-        let mut queries = Vec::new();
+        let (mut queries, mut kept) = (Vec::new(), Vec::new());
         let column = |at| Some(Box::new(Expr::Column(at)));
         for (ast::When { is_matched, condition, action }, number) in
             clauses.iter().zip((0..).map(|n| Expr::Constant(Value::Integer(n))))
@@ -104,6 +106,7 @@ impl Binder<'_> {
             for (column, value) in set.values {
                 values[column].push((number.clone(), value));
             }
+            kept.push(set.kept);
             choices.push((applies, number));
         }
         let node = project(
@@ -119,7 +122,7 @@ impl Binder<'_> {
             branches,
             otherwise: column(at),
         });
-        Ok(project(node, (0..=key).chain([chosen]).map(Expr::Column).chain(new).collect()))
+        Ok((project(node, (0..=key).chain([chosen]).map(Expr::Column).chain(new).collect()), kept))
     }
 }
 

@@ -8,6 +8,7 @@
 //! isolation level.
 
 mod actions;
+mod command;
 pub(crate) mod deferred;
 mod foreign;
 pub(crate) mod hidden;
@@ -27,7 +28,7 @@ use crate::binder::{Assignments, Delete, Insert, OnConflict, Returning, Target, 
 use crate::error::{Error, Failure, SqlState};
 use crate::executor::{self, Memos, size_of_row};
 use crate::functions::Function;
-use crate::locking::await_removal;
+use crate::locking::{await_removal, claim_row};
 use crate::memory::Reservation;
 use crate::schema::keys::RowKey;
 use crate::schema::{Event, Row, Table};
@@ -36,20 +37,21 @@ use engine_mvcc::{Past, Read, Transaction};
 
 pub(crate) use foreign::{constraint_key, has_key, refers, violation};
 pub(crate) use load::load;
-pub(crate) use merge::merge;
+pub(crate) use merge::{begin_merge, merge};
 pub(crate) use write::{check_row, duplicate, put_row, rows_of};
-pub(crate) use writing::{Part, Writing};
+pub(crate) use writing::Writing;
 
 use foreign::References;
 use write::{Change, add_new, apply, remove_old};
+use writing::update_mode;
 
 type Result<T> = std::result::Result<T, Failure>;
 
 /// The rows that a statement has met. A join can return a row several times, and only the first counts. Without one, the
-/// keys need no memory.
+/// keys need no memory. Nor do they in an interleaved statement, which asks its [`command`].
 enum Seen {
     Distinct,
-    Keys(BTreeSet<RowKey>),
+    Keys(BTreeSet<RowKey>, Reservation),
     /// The statement runs again after a wait. As in PostgreSQL, only the rows count that it had chosen before.
     Chosen(Arc<Table>, Arc<BTreeSet<Vec<u8>>>),
 }
@@ -77,17 +79,28 @@ impl Seen {
                         .and_then(|claims| claims.attempt.known.chosen.clone());
                     return chosen.map_or(Self::Distinct, |rows| Self::Chosen(Arc::clone(&scan.table), rows));
                 }
-                _ => return Self::Keys(BTreeSet::new()),
+                _ if writing.is_interleaved() => return Self::Distinct,
+                _ => return Self::keys(writing),
             };
         }
     }
 
-    fn is_new(&mut self, key: &RowKey) -> bool {
-        match self {
+    fn keys(writing: &Writing<'_>) -> Self {
+        Self::Keys(BTreeSet::new(), writing.environment.reservation())
+    }
+
+    fn is_new(&mut self, key: &RowKey) -> Result<bool> {
+        /// The memory of a key in the set besides its bytes, roughly.
+        const ENTRY: usize = 56;
+        Ok(match self {
             Self::Distinct => true,
-            Self::Keys(keys) => keys.insert(key.clone()),
+            Self::Keys(keys, memory) => {
+                let is_new = keys.insert(key.clone());
+                memory.add(if is_new { ENTRY + key.as_bytes().len() } else { 0 })?;
+                is_new
+            }
             Self::Chosen(table, rows) => rows.contains(&table.row_key(key)),
-        }
+        })
     }
 }
 
@@ -162,13 +175,29 @@ impl<'r> Returned<'r> {
     }
 }
 
-pub(crate) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
-    let Insert { target, source, conflict, .. } = insert;
+/// Fires the BEFORE STATEMENT triggers, unless that has happened.
+pub(crate) fn begin_insert(Insert { target, conflict, .. }: &Insert, writing: &mut Writing<'_>) -> Result<()> {
     let update = conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
     writing.begin(target, Event::Insert, &[])?;
     if let Some((set, _)) = update.filter(|_| writing.is_interleaved()) {
-        writing.begin(target, Event::Update, &set.values.iter().map(|(column, _)| *column).collect::<Vec<_>>())?;
+        writing.begin(target, Event::Update, &set.columns())?;
     }
+    Ok(())
+}
+
+/// Like [`begin_insert`].
+pub(crate) fn begin_update(update: &Update, writing: &mut Writing<'_>) -> Result<()> {
+    writing.begin(&update.target, Event::Update, &update.columns)
+}
+
+/// Like [`begin_insert`].
+pub(crate) fn begin_delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<()> {
+    writing.begin(&delete.target, Event::Delete, &[])
+}
+
+pub(crate) fn insert(insert: &Insert, writing: &mut Writing<'_>) -> Result<Written> {
+    let Insert { target, source, .. } = insert;
+    begin_insert(insert, writing)?;
     match writing.plain_row(&target.table, source) {
         Some(row) => insert_rows(insert, std::iter::once(Ok(row)), writing),
         None => writing.with_rows(&target.table, source, |writing, rows| insert_rows(insert, rows, writing)),
@@ -182,10 +211,9 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
     let mut returned = Returned::new(returning.as_ref(), writing);
     let mut start_of_update = writing.start(update.into_iter().flat_map(|(set, filter)| set.exprs().chain(filter)));
     let mut memos = Memos::default();
-    let mut count = 0;
-    // The rows that this statement inserted or updated under ON CONFLICT DO UPDATE. It may not update one again,
-    // because the result would depend on the order of the input.
-    let mut touched: BTreeSet<RowKey> = BTreeSet::new();
+    let (mut count, mut mode) = (0, None);
+    let updated = target.keeping(update.map_or(&[], |(set, _)| &set.kept));
+    let target = &*target.keeping(&insert.kept);
     for row in rows {
         let mut rows = [None, Some(row?)];
         let goes_on = target.triggers.is_none() || writing.before_row(target, &mut rows)?;
@@ -195,10 +223,14 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             && let Some((key, old)) = conflicting(&target.table, conflict, &row, writing.txn)?
         {
             let Some((set, filter)) = &conflict.update else { continue };
-            if touched.contains(&key) {
+            let row_key = target.table.row_key(&key);
+            // The result would depend on the order of the input, or of the parts of a WITH.
+            if writing.command.is_written(writing.txn, &row_key)? {
                 let message = "ON CONFLICT DO UPDATE cannot update the same row twice";
                 return Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).into());
             }
+            // The row is locked even if WHERE leaves it as it is.
+            claim_row(writing.txn, &row_key, *mode.get_or_insert_with(|| update_mode(&target.table, &set.columns())));
             // PostgreSQL evaluates WHERE first, which shows it a row that the user may not see.
             writing.admit_old(target, Event::Update, &old)?;
             let new = writing.evaluate(start_of_update.as_mut(), |context| {
@@ -206,16 +238,15 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
             })?;
             // One row at a time, because the next one may conflict with this one.
             if new.is_some()
-                && let Some(Change { key, new: Some(new), .. }) =
-                    writing.write_present(target, Change { key, old: Some(old), new })?
+                && let Some(Change { new: Some(new), .. }) =
+                    writing.write_present(&updated, Change { key, old: Some(old), new })?
             {
-                touched.insert(key);
                 count += 1;
                 returned.add(|| new, writing)?;
             }
             continue;
         }
-        let key = match conflict {
+        match conflict {
             Some(_) => put_row(&target.table, &row, writing.txn, writing.viewer)?,
             None => writing.put_plain(&target.table, &row)?,
         };
@@ -223,9 +254,6 @@ fn insert_rows(insert: &Insert, rows: impl Iterator<Item = Result<Row>>, writing
         writing.counter.of(&target.table).inserted += 1;
         if target.triggers.is_some() {
             writing.after_row(&target.table, &[None, Some(row.clone())])?;
-        }
-        if conflict.as_ref().is_some_and(|conflict| conflict.update.is_some()) {
-            touched.insert(key);
         }
         count += 1;
         returned.add(|| row, writing)?;
@@ -302,7 +330,7 @@ fn conflicting(
 /// besides.
 pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Written> {
     let Update { target, source, columns, returning } = update;
-    writing.begin(target, Event::Update, columns)?;
+    begin_update(update, writing)?;
     if writing.is_interleaved() {
         return row_by_row(target, source, Some(columns), returning.as_ref(), writing);
     }
@@ -346,7 +374,7 @@ fn updates(
     let mut changes = Vec::with_capacity(rows.len());
     for mut row in rows {
         let key = RowKey::from_value(&row[width])?;
-        if !seen.is_new(&key) {
+        if !seen.is_new(&key)? {
             continue;
         }
         let mut new: Row = Value::nulls(width).collect();
@@ -369,7 +397,7 @@ fn updates(
 /// DELETE. Each source row has the table's columns, the row's key, and then what RETURNING reads besides.
 pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Written> {
     let Delete { target, source, returning } = delete;
-    writing.begin(target, Event::Delete, &[])?;
+    begin_delete(delete, writing)?;
     if writing.is_interleaved() {
         return row_by_row(target, source, None, returning.as_ref(), writing);
     }
@@ -382,7 +410,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
         let mut changes = Vec::new();
         for mut row in rows? {
             let key = RowKey::from_value(&row[width])?;
-            if !seen.is_new(&key) {
+            if !seen.is_new(&key)? {
                 continue;
             }
             if returning.is_some() {
@@ -420,7 +448,7 @@ fn row_by_row(
                 columns.iter().zip(&mut rest).for_each(|(&column, value)| new[column] = value);
                 new
             });
-            if seen.is_new(&key)
+            if seen.is_new(&key)?
                 && let Some(Change { old, new, .. }) = writing.write(target, Change { key, old: Some(old), new })?
             {
                 count += 1;

@@ -1,17 +1,17 @@
 //! The state of a writing statement, from its first write to its last trigger.
 //!
 //! A trigger, a volatile function or another part of a WITH can write between the statement's read of a row and its write. The
-//! statement is then *interleaved*: it writes row by row, and first compares each row with the stored one. It would otherwise
-//! remove the wrong index entries. Equal values do not prove that it is the same row, so the statement also remembers at which keys
-//! it has replaced a row itself.
+//! statement is then *interleaved*: it writes row by row, and first asks [who has written](super::command) the row meanwhile.
+//! It would otherwise lose that write, and remove the wrong index entries.
 //!
 //! A volatile function also *watches* its statement: it sees the rows that are written so far. Such a statement computes each row
 //! only after it has written the one before, so `VALUES (next_number()), (next_number())` gets two numbers. Its scans still read
 //! the state at its start.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::command::{Author, Command};
 use super::trigger::Queue;
 use super::usage::WriteCounter;
 use super::write::{check_row_for, enforce};
@@ -23,41 +23,32 @@ use crate::error::{Error, SqlState, fail};
 use crate::executor::{self, Room, Spool};
 use crate::functions::Function;
 use crate::functions::environment::Environment;
-use crate::locking::claim_table;
-use crate::schema::{Event, Row, RowKey, Table};
+use crate::locking::{claim_row, claim_table, skip_row};
+use crate::memory::Reservation;
+use crate::schema::{Event, Index, Row, RowKey, Table};
 use crate::settings::Variables;
 use crate::types::{Dialect, Value};
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{self as mvcc, Past, Read, Savepoint, Transaction};
 
-/// Which part of a statement is writing.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
-    /// All of a statement without writes within WITH.
-    Whole,
-    /// A write within WITH.
-    Common,
-    /// The statement after the writes within its WITH.
-    Main,
-    /// The actions of foreign keys, which read the present rows.
-    Actions,
-}
-
 pub(crate) struct Writing<'a> {
     pub txn: &'a mut dyn Transaction,
     /// If it is watched, a second way into the transaction. Its source reads through that while it writes.
     reader: Option<&'a dyn Transaction>,
-    pub params: std::borrow::Cow<'a, [Value]>,
+    pub params: Cow<'a, [Value]>,
     pub environment: Environment<'a>,
     /// While the action of a foreign key writes a table: the session, with the owner of that table as its user.
     pub(super) owner: Option<Box<Variables>>,
     pub(super) viewer: Viewer<'a>,
     /// Whether it belongs to a routine.
     pub is_nested: bool,
-    pub part: Part,
-    /// The storage keys whose row is no longer that of the statement's start, whatever its values: a write within WITH has changed
-    /// the row, or the statement has moved another row there.
-    replaced: BTreeSet<Vec<u8>>,
+    /// Whether it has come to the actions of foreign keys.
+    is_in_actions: bool,
+    pub(super) command: Command,
+    /// For the bits of `command`.
+    memory: Option<Reservation>,
+    /// The lock that the present UPDATE takes on a row before it knows the new values.
+    update_mode: Mode,
     /// If it is interleaved, the state that its queries read.
     start: Option<Savepoint>,
     /// The state that its CHECK constraints and policies read, if one of them may read tables.
@@ -73,6 +64,7 @@ impl<'a> Writing<'a> {
     pub fn new(txn: &'a mut dyn Transaction, params: &'a [Value], environment: Environment<'a>) -> Self {
         let room = Room::new(txn, environment);
         Self {
+            command: Command::begin(txn),
             txn,
             reader: None,
             params: params.into(),
@@ -80,8 +72,9 @@ impl<'a> Writing<'a> {
             owner: None,
             viewer: Viewer::User(environment.variables),
             is_nested: false,
-            part: Part::Whole,
-            replaced: BTreeSet::new(),
+            is_in_actions: false,
+            memory: None,
+            update_mode: Mode::FOR_NO_KEY_UPDATE,
             start: None,
             start_of_checks: None,
             tables: Vec::new(),
@@ -219,6 +212,9 @@ impl<'a> Writing<'a> {
         }
         self.interleave();
         self.tables.push(Arc::clone(&target.table));
+        if event == Event::Update {
+            self.update_mode = update_mode(&target.table, columns);
+        }
         self.before_statement(target, event, columns)
     }
 
@@ -243,10 +239,12 @@ impl<'a> Writing<'a> {
         })
     }
 
-    /// Checks the values that a write changes against their domains. NULL passes, because it may stand for a column that COPY
-    /// has left out, and that a trigger is about to fill.
+    /// Checks the values that a write changes against their domains. That is for a BEFORE trigger, which must not get
+    /// a wrong value. Generated columns and those that COPY has left out have no value yet.
     pub(super) fn check_new_domain_values(&mut self, target: &Target, old: Option<&Row>, new: &Row) -> Result<()> {
-        let is_new = |column: usize| new[column] != Value::Null && old.is_none_or(|old| old[column] != new[column]);
+        let is_given =
+            |column: usize| !target.table.extras.generated.contains_key(&column) && !target.left_out.contains(&column);
+        let is_new = |column: usize| is_given(column) && old.is_none_or(|old| old[column] != new[column]);
         let checks = target.checks.iter().filter(|check| check.is_of_domain_of(is_new));
         let Some(start) = self.start_of_checks.as_mut().filter(|_| target.checks_call_routines) else {
             return enforce(checks, new, &self.context());
@@ -268,53 +266,61 @@ impl<'a> Writing<'a> {
         result
     }
 
+    /// Who has changed a row since the statement has read it.
+    pub(super) fn author(&mut self, table: &Table, key: &RowKey, old: Option<&Row>) -> Result<Option<Author>> {
+        let Some(old) = old.filter(|_| self.is_interleaved()) else { return Ok(None) };
+        if !self.is_in_actions {
+            return self.command.author(self.txn, &table.row_key(key));
+        }
+        // An action has not read its rows at the start, but between other writes. So the values have to tell.
+        let stored =
+            self.txn.read(&table.row_key(key), Read::Data)?.map(|bytes| table.decode_row(&bytes)).transpose()?;
+        // A row that is older than an index lacks its computed columns, but an index-only scan takes them from the entry.
+        let is_same = |(column, (stored, old)): (usize, (&Value, &Value))| stored == old || table.is_computed(column);
+        let is_stored = stored.is_some_and(|stored| stored.iter().zip(old).enumerate().all(is_same));
+        Ok((!is_stored).then_some(Author::Routine))
+    }
+
     /// Checks and writes one row, with its triggers. Returns the change as it was made, with the new key; `None` if it is skipped.
     pub(super) fn write(&mut self, target: &Target, change: Change) -> Result<Option<Change>> {
-        let (table, key, old) = (&target.table, &change.key, change.old.as_ref());
-        let is_replaced = old.is_some() && !self.replaced.is_empty() && self.replaced.contains(&table.row_key(key));
-        match self.part {
-            // Of several parts of a WITH, only the first one changes a row.
-            Part::Common | Part::Main if is_replaced || !self.is_stored(table, key, old)? => Ok(None),
-            Part::Whole if is_replaced => Err(changed_by_routine(table).into()),
-            _ => self.write_present(target, change),
+        match self.author(&target.table, &change.key, change.old.as_ref())? {
+            None => self.write_present(&self.for_change(target, &change), change),
+            Some(Author::Own) => Ok(None),
+            Some(Author::Routine) => Err(changed_by_routine(&target.table).into()),
         }
     }
 
-    /// Like [`Writing::write`], for a row that was read just now and not at the statement's start.
+    /// Like [`Writing::write`], for a row that is known to be unchanged so far.
     pub(super) fn write_present(&mut self, target: &Target, change: Change) -> Result<Option<Change>> {
         let (table, key, mut rows) = (&target.table, change.key, [change.old, change.new]);
+        let old_key = (rows[0].is_some() && self.is_interleaved()).then(|| table.row_key(&key));
+        // A BEFORE trigger decides on a locked row, also if it skips the row or fails.
+        let (event, mode) =
+            if rows[1].is_some() { (Event::Update, self.update_mode) } else { (Event::Delete, Mode::FOR_UPDATE) };
+        if let Some(old_key) = old_key.as_ref().filter(|_| target.has_before_row_trigger(event)) {
+            claim_row(self.txn, old_key, mode);
+        }
         if !self.before_row(target, &mut rows)? {
-            return Ok(None);
+            return old_key.iter().try_for_each(|old_key| skip_row(self.txn, old_key)).map(|()| None);
         }
         let event = if rows[0].is_some() { Event::Update } else { Event::Insert };
         rows[1] = rows[1].take().map(|new| self.check_row(target, event, new)).transpose()?;
-        if !self.is_stored(table, &key, rows[0].as_ref())? {
+        if self.author(table, &key, rows[0].as_ref())?.is_some() {
             return Err(changed_by_routine(table).into());
         }
-        let is_insert = rows[0].is_none();
         let mut old = if self.is_interleaved() { rows[0].clone() } else { rows[0].take() };
         self.complete(target, old.as_mut())?;
         let change = Change { key: key.clone(), old, new: rows[1].clone() };
         self.counter.add(table, std::slice::from_ref(&change));
+        let first = self.txn.savepoint().writes();
         let new_key = apply(table, vec![change], self.txn, &mut self.references, self.viewer)?;
-        if !is_insert {
-            self.note_replaced(table, &key, new_key.as_ref());
+        if old_key.is_some() {
+            let memory = self.memory.get_or_insert_with(|| self.environment.reservation());
+            self.command.note(first..self.txn.savepoint().writes(), memory)?;
         }
         self.after_row(table, &rows)?;
         let [old, new] = rows;
         Ok(Some(Change { key: new_key.unwrap_or(key), old, new }))
-    }
-
-    /// Keeps only the keys that the statement could meet again: it meets each row once in each of its parts.
-    fn note_replaced(&mut self, table: &Table, old_key: &RowKey, new_key: Option<&RowKey>) {
-        if self.part == Part::Common {
-            self.replaced.insert(table.row_key(old_key));
-        }
-        if let Some(new_key) =
-            new_key.filter(|key| *key != old_key && self.is_interleaved() && self.part != Part::Actions)
-        {
-            self.replaced.insert(table.row_key(new_key));
-        }
     }
 
     /// Like [`Writing::write`], but all at once if possible. Returns how many changes were made.
@@ -322,22 +328,31 @@ impl<'a> Writing<'a> {
         if self.is_interleaved() {
             return changes.into_iter().map(|change| Ok(u64::from(self.write(target, change)?.is_some()))).sum();
         }
-        for Change { old, new, .. } in &mut changes {
-            let event = if old.is_some() { Event::Update } else { Event::Insert };
-            self.complete(target, old.as_mut())?;
-            *new = new.take().map(|new| self.check_row(target, event, new)).transpose()?;
-        }
+        changes.iter_mut().try_for_each(|change| self.check_change(&self.for_change(target, change), change))?;
         let count = changes.len() as u64;
         self.counter.add(&target.table, &changes);
         apply(&target.table, changes, self.txn, &mut self.references, self.viewer).map(|_| count)
     }
 
-    fn is_stored(&self, table: &Table, key: &RowKey, old: Option<&Row>) -> Result<bool> {
-        let Some(old) = old.filter(|_| self.is_interleaved()) else { return Ok(true) };
-        let Some(bytes) = self.txn.read(&table.row_key(key), Read::Data)? else { return Ok(false) };
-        let stored = table.decode_row(&bytes)?;
-        // A row that is older than an index lacks its computed columns, but an index-only scan takes them from the entry.
-        Ok(stored.iter().zip(old).enumerate().all(|(column, (stored, old))| stored == old || table.is_computed(column)))
+    /// Gives both rows of a change their stored form, in a statement that is not interleaved.
+    pub(super) fn check_change(&mut self, target: &Target, Change { old, new, .. }: &mut Change) -> Result<()> {
+        let event = if old.is_some() { Event::Update } else { Event::Insert };
+        self.complete(target, old.as_mut())?;
+        *new = new.take().map(|new| self.check_row(target, event, new)).transpose()?;
+        Ok(())
+    }
+
+    /// The actions of foreign keys assign other columns in each row, so only the values tell which ones they keep.
+    fn for_change<'t>(&self, target: &'t Target, change: &Change) -> Cow<'t, Target> {
+        match (&change.old, &change.new) {
+            (Some(old), Some(new)) if self.is_in_actions => target.sparing(|column| old[column] == new[column]),
+            _ => Cow::Borrowed(target),
+        }
+    }
+
+    /// Ends a part of a statement whose WITH writes.
+    pub fn end_part(&mut self) -> Result<()> {
+        self.after_statement()
     }
 
     /// For each round of a loop that runs no query. It counts as work, and fails if the statement has to end or to become a job.
@@ -356,7 +371,7 @@ impl<'a> Writing<'a> {
     }
 
     fn settle(&mut self) -> Result<()> {
-        self.part = Part::Actions;
+        self.is_in_actions = true;
         self.end_writes()?;
         References::settle(self)?;
         self.end_writes()?;
@@ -375,6 +390,14 @@ impl<'a> Writing<'a> {
         }
         self.after_statement()
     }
+}
+
+/// The lock for an update that assigns `columns`. It is stronger if a foreign key can refer to one of them.
+pub(super) fn update_mode(table: &Table, columns: &[usize]) -> Mode {
+    let is_plain = |index: &&Index| index.columns.iter().all(|by| !table.columns[by.column].dropped);
+    let unique = table.indexes.iter().filter(|index| index.unique).filter(is_plain).flat_map(|index| &index.columns);
+    let assigns_key = unique.map(|by| &by.column).chain(&table.primary_key).any(|column| columns.contains(column));
+    if assigns_key { Mode::FOR_UPDATE } else { Mode::FOR_NO_KEY_UPDATE }
 }
 
 fn changed_by_routine(table: &Table) -> Error {

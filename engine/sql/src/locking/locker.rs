@@ -170,7 +170,13 @@ impl Locker {
             locks.extend(session.iter().filter(|lock| !before.contains(lock)).cloned());
         }
         locks.extend_from_slice(&attempt.momentary);
-        if !has_stopped && is_within(&locks, &progress.granted) {
+        // An escalated lock from an earlier statement needs no request. But its rows may have changed before it was granted, and
+        // only an answer leads to that check.
+        let is_unchecked = attempt.has_escalated
+            && !attempt.known.is_alone
+            && !txn.moves()
+            && claims.validated_rows().next().is_some();
+        if !has_stopped && !is_unchecked && is_within(&locks, &progress.granted) {
             return Ok(Next::Done);
         }
         // The table keeps this list, and adds the locks of later statements.
@@ -312,7 +318,7 @@ impl Progress {
             return Ok(true);
         }
         if !is_alone && !txn.moves() {
-            return self.check_unchanged(txn.snapshot(), store).map(|()| true);
+            return self.check_unchanged(txn, store).map(|()| true);
         }
         // The writes of a run that has failed are undone, so validation would miss them.
         if txn.snapshot() < stale_before || self.has_failed || self.has_newer_rows(txn, store)? {
@@ -323,7 +329,12 @@ impl Progress {
             Err(Conflict::TooOld { .. }) => return Ok(!self.may_renew()),
             Err(Conflict::Write { .. }) if txn.isolation() == Isolation::ReadCommitted => {
                 let start = self.start.expect("the run was prepared");
-                self.known.chosen = txn.rows_since(start, store)?.map(Arc::new);
+                let mut chosen = txn.rows_since(start, store)?;
+                // A row that a BEFORE trigger has skipped was chosen too.
+                if let (Some(chosen), Some(claims)) = (&mut chosen, txn.claims()) {
+                    chosen.extend(claims.attempt.skipped.iter().map(|key| key.to_vec()));
+                }
+                self.known.chosen = chosen.map(Arc::new);
             }
             Err(_) => {}
         }
@@ -358,9 +369,10 @@ impl Progress {
     }
 
     /// Fails if a row that was just locked is not the one that the snapshot sees.
-    fn check_unchanged<S: Storage>(&self, snapshot: Version, store: &Store<S>) -> Result<(), Failure> {
-        for Lock { key, mode, .. } in self.granted.iter().filter(|lock| lock.end.is_none() && space::is_data(&lock.key))
-        {
+    fn check_unchanged<S: Storage>(&self, txn: &Txn, store: &Store<S>) -> Result<(), Failure> {
+        let (snapshot, claims) = (txn.snapshot(), txn.claims().filter(|claims| claims.attempt.has_escalated));
+        let granted = self.granted.iter().filter(|lock| lock.end.is_none() && space::is_data(&lock.key));
+        for Lock { key, mode, .. } in granted.chain(claims.iter().flat_map(|claims| claims.validated_rows())) {
             let changed = match *mode {
                 Mode::FOR_KEY_SHARE => store.removed_since(key, snapshot)?,
                 _ => store.latest_version(key)?.filter(|version| *version > snapshot),

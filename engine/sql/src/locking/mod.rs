@@ -6,7 +6,7 @@
 //! a cluster needs one round trip for any number of rows.
 //!
 //! NOWAIT, SKIP LOCKED and `pg_try_advisory_lock` assume that their locks are free. If one is not, the statement runs again
-//! and knows that.
+//! and knows that. A lock on a range does not tell which of its rows the holder needs, so SKIP LOCKED fails at such a row.
 
 pub(crate) mod describe;
 mod locker;
@@ -26,7 +26,7 @@ use crate::schema::{Privilege, Table};
 use crate::settings::Variables;
 use crate::syntax::ast::{LockTables, Wait};
 use engine_mvcc::locks::{Lock, Mode};
-use engine_mvcc::{Claims, Isolation, Transaction, space};
+use engine_mvcc::{Claims, Isolation, Obstacle, Read, Transaction, space};
 
 pub fn locks_first() -> Error {
     Error::new(SqlState::LOCKS_FIRST, "the statement needs locks").with_hint("run it in a session")
@@ -51,6 +51,23 @@ pub(crate) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
     if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
         writers::claim(&mut claims, table, mode);
     }
+}
+
+/// Claims a row that the statement is about to change, if the transaction takes implicit locks. The lock stays if the change is
+/// not made.
+pub(crate) fn claim_row(txn: &dyn Transaction, row_key: &[u8], mode: Mode) {
+    if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
+        claims.claim(row_key, mode);
+    }
+}
+
+/// Notes that a trigger has skipped a [claimed](claim_row) row. No write makes the commit validate it, so a read has to.
+pub(crate) fn skip_row(txn: &dyn Transaction, row_key: &[u8]) -> Result<(), Failure> {
+    txn.read(row_key, Read::Constraint)?;
+    if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
+        claims.attempt.skipped.push(row_key.into());
+    }
+    Ok(())
 }
 
 /// Claims what a change needs that only moves a table to another prefix, if the transaction takes implicit locks.
@@ -94,16 +111,27 @@ pub(crate) fn lock_row(
     wait: Wait,
     caller: Caller<'_>,
 ) -> Result<bool, Failure> {
-    let (mut claims, key) = (claims(txn)?, table.row_key(key));
+    let key = table.row_key(key);
+    // As in PostgreSQL: another part of the statement has replaced this version of the row, so it cannot be locked any more.
+    if txn.first_hidden_write(&key)?.is_some() {
+        return Ok(false);
+    }
+    let mut claims = claims(txn)?;
     let before = claims.mark().locks;
     match wait {
         Wait::Block => claims.claim(&key, mode),
         _ if claims.try_claim(&key, mode) => {}
-        Wait::Skip => return Ok(false),
-        Wait::Fail => {
+        Wait::Skip if claims.obstacle(&key, mode) == Obstacle::Key => return Ok(false),
+        Wait::Skip | Wait::Fail => {
+            let obstacle = claims.obstacle(&key, mode);
             // Reads of the catalog make claims too.
             drop(claims);
-            return Err(not_available(&describe::row(table, &key, &caller.catalog()?)?).into());
+            let row = describe::row(table, &key, &caller.catalog()?)?;
+            return Err(match obstacle {
+                Obstacle::Key => not_available(&row),
+                Obstacle::Range => within_range(&row),
+            }
+            .into());
         }
     }
     if mode == Mode::FOR_KEY_SHARE && claims.mark().locks == before {
@@ -147,6 +175,14 @@ pub(crate) fn lock_tables(
         }
     }
     Ok(())
+}
+
+fn within_range(row: &str) -> Error {
+    let message =
+        format!("cannot tell whether {row} is free: another transaction has locked a range of rows around it");
+    Error::new(SqlState::LOCK_NOT_AVAILABLE, message).with_hint(
+        "try again; ranges are locked by transactions with very many rows, and for foreign keys without an index",
+    )
 }
 
 fn not_available(what: &str) -> Error {

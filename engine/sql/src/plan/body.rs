@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Environment, Result, programs, system_rows, types};
+use super::{Environment, Result, programs, stages, system_rows, types};
 use crate::algebra::Node;
 use crate::binder::{
     Binder, Delete, Insert, Invocation, Load, Merge, Output as Named, Query, Returning, Target, Update,
@@ -18,7 +18,7 @@ use crate::plan::explain::explain;
 use crate::schema::Modifiers;
 use crate::settings::Variables;
 use crate::syntax::ast;
-use crate::types::{Column, DataType, Record, Value};
+use crate::types::{Column, DataType, Value};
 use crate::{ddl, locking};
 use engine_mvcc::Past;
 
@@ -40,6 +40,7 @@ pub(super) enum Body {
     /// The rows of the stages become the parameters from `first` on.
     Staged {
         stages: Vec<Self>,
+        steps: Vec<stages::Step>,
         first: usize,
         body: Box<Self>,
     },
@@ -104,15 +105,12 @@ impl Body {
                 Invocation { called: Called::anonymous(body, environment), args: Vec::new(), outputs: Vec::new() },
                 None,
             ),
-            ast::Node::Staged(stages, body) => Self::Staged {
-                stages: binder.stages(
-                    stages,
-                    |stage| Self::new(&stage.statement, binder, facts, environment),
-                    Self::columns,
-                )?,
-                first: binder.params().len(),
-                body: Box::new(Self::new(body, binder, facts, environment)?),
-            },
+            ast::Node::Staged(stages, body) => {
+                let plan = |stage: &ast::Stage| Self::new(&stage.statement, binder, facts, environment);
+                let stages = binder.stages(stages, plan, Self::stage_columns)?;
+                let (first, body) = (binder.params().len(), Box::new(Self::new(body, binder, facts, environment)?));
+                Self::Staged { steps: stages::order(&stages, &binder.reads_of_stages()), stages, first, body }
+            }
             ast::Node::Show(what) => show(what, facts.catalog(), environment)?,
             ast::Node::Types(statement) => types::explain(statement, binder.params(), facts, environment)?,
             ast::Node::Truncate(_)
@@ -151,6 +149,17 @@ impl Body {
         }
     }
 
+    fn stage_columns(&self) -> Option<(&[Column], &[Modifiers])> {
+        match self {
+            Self::Insert(Insert { returning, .. })
+            | Self::Update(Update { returning, .. })
+            | Self::Delete(Delete { returning, .. }) => {
+                returning.as_ref().map(|returning| (&returning.columns[..], &returning.modifiers[..]))
+            }
+            _ => self.columns().map(|columns| (columns, self.modifiers())),
+        }
+    }
+
     pub fn run(&self, writing: &mut Writing<'_>) -> Result<Output> {
         let (write, Written { count, rows }, returning) = match self {
             Self::Query { node, columns, .. } => {
@@ -172,9 +181,7 @@ impl Body {
                 return Ok(Output::Explain { text: lines.join("\n") });
             }
             Self::Call(invocation, columns) => return call(invocation, columns.as_deref(), writing),
-            Self::Staged { stages, first, body } => {
-                return run_stages(stages, *first, writing).and_then(|()| body.run(writing));
-            }
+            Self::Staged { stages, steps, first, body } => return stages::run(stages, body, steps, *first, writing),
             Self::Insert(insert) => (Write::Insert, dml::insert(insert, writing)?, &insert.returning),
             Self::Update(update) => (Write::Update, dml::update(update, writing)?, &update.returning),
             Self::Delete(delete) => (Write::Delete, dml::delete(delete, writing)?, &delete.returning),
@@ -296,20 +303,4 @@ fn call(
     let mut row = results[0].shown_in(writing.environment.variables().zone()).parts().to_vec();
     row.resize(columns.len(), Value::Null);
     Ok(Output::Select { columns: columns.to_vec(), rows: vec![row] })
-}
-
-fn run_stages(stages: &[Body], first: usize, writing: &mut Writing<'_>) -> Result<()> {
-    writing.interleave();
-    writing.part = dml::Part::Common;
-    let params = writing.params.to_mut();
-    params.resize(params.len().max(first), Value::Null);
-    params.splice(first..first, Value::nulls(stages.len()));
-    for (stage, at) in stages.iter().zip(first..) {
-        if let Output::Select { rows, .. } | Output::Returning { rows, .. } = stage.run(writing)? {
-            let rows = rows.into_iter().map(|values| Value::Record(Arc::new(Record { names: None, values })));
-            writing.params.to_mut()[at] = Value::Array(rows.collect());
-        }
-    }
-    writing.part = dml::Part::Main;
-    Ok(())
 }

@@ -6,6 +6,7 @@ pub(crate) mod explain;
 mod lessons;
 mod programs;
 mod reads;
+mod stages;
 mod system_rows;
 mod types;
 

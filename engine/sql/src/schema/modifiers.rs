@@ -32,6 +32,10 @@ impl Modifiers {
         self.0.as_ref().is_some_and(|column| column.max_length.is_some())
     }
 
+    pub fn has_domain(&self) -> bool {
+        self.0.as_ref().is_some_and(|column| column.details.domain.is_some())
+    }
+
     /// A column for the values of an expression of this type.
     pub fn column(&self, name: &str, datatype: DataType) -> Column {
         match self.0.as_deref().filter(|column| column.datatype == datatype) {

@@ -299,6 +299,7 @@ impl<'a> Examination<'a> {
                 checks_call_routines: false,
                 generated: vec![(position, expr)],
                 triggers: None,
+                left_out: Vec::new(),
             };
             let is_unfilled =
                 |index: &Index| !table.is_finished(index) && table.hidden_columns(index).contains(&position);

@@ -134,6 +134,33 @@ fn a_load_locks_only_its_first_rows_and_an_upsert_escalates() {
 }
 
 #[test]
+fn skip_locked_fails_at_a_row_that_only_a_range_covers() {
+    crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(10_000);
+    let (_, mut a, mut b) = counters();
+    a.execute("INSERT INTO t SELECT generate_series(3, 100), 0").unwrap();
+    a.execute(&format!("{BEGIN}; SELECT * FROM t WHERE k < 90 ORDER BY k FOR UPDATE")).unwrap();
+    let free = |filter| format!("SELECT count(*) FROM (SELECT * FROM t WHERE {filter} FOR UPDATE SKIP LOCKED) free");
+    assert_eq!(value(&mut b, &free("k < 3")), 0.into());
+    assert_eq!(error(&mut b, &free("k >= 90")).state, SqlState::LOCK_NOT_AVAILABLE);
+}
+
+#[test]
+fn an_escalated_lock_returns_no_row_that_has_changed_since_the_snapshot() {
+    crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
+    let upsert = "INSERT INTO t VALUES (2, 0) ON CONFLICT (k) DO UPDATE SET v = 0 WHERE false";
+    for earlier in ["SELECT 1", "SELECT * FROM t WHERE k = 1 FOR UPDATE"] {
+        for sql in ["SELECT * FROM t FOR UPDATE", upsert] {
+            let (_, mut a, mut b) = counters();
+            a.execute("SET implicit_locks = on").unwrap();
+            a.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t").unwrap();
+            b.execute(&add(2)).unwrap();
+            a.execute(earlier).unwrap();
+            assert_eq!(error(&mut a, sql).state, SqlState::SERIALIZATION_FAILURE, "{earlier}; {sql}");
+        }
+    }
+}
+
+#[test]
 fn an_escalated_key_share_lock_returns_the_rows_from_after_its_wait() {
     crate::knob::all().into_iter().find(|knob| knob.name == "locks.memory").unwrap().set(0);
     let (_, mut a, mut b) = counters();

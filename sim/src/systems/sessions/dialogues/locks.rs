@@ -25,13 +25,15 @@ pub const ROW_MODES: [(&str, &str); 4] =
     [("KEY SHARE", "...x"), ("SHARE", "..xx"), ("NO KEY UPDATE", ".xxx"), ("UPDATE", "xxxx")];
 
 /// Statements on the table `@`, with their mode on the table, and on the row `#` if they lock it.
-const STATEMENTS: [(&str, usize, Option<usize>); 13] = [
+const STATEMENTS: [(&str, usize, Option<usize>); 15] = [
     ("SELECT * FROM @", 0, None),
     ("INSERT INTO @ SELECT max(n) + 10, 0 FROM @", ROW_EXCLUSIVE, None),
     ("UPDATE @ SET v = 1 WHERE false", ROW_EXCLUSIVE, None),
     ("UPDATE @ SET v = v + 1 WHERE n = #", ROW_EXCLUSIVE, Some(2)),
     ("DELETE FROM @ WHERE n = #", ROW_EXCLUSIVE, Some(3)),
     ("INSERT INTO @ VALUES (#, 0) ON CONFLICT (n) DO UPDATE SET v = 7", ROW_EXCLUSIVE, Some(2)),
+    ("INSERT INTO @ VALUES (#, 0) ON CONFLICT (n) DO UPDATE SET v = 7 WHERE false", ROW_EXCLUSIVE, Some(2)),
+    ("INSERT INTO @ VALUES (#, 0) ON CONFLICT (n) DO UPDATE SET n = 7 WHERE false", ROW_EXCLUSIVE, Some(3)),
     ("MERGE INTO @ USING (VALUES (#)) AS s (m) ON n = m WHEN MATCHED THEN UPDATE SET v = 8", ROW_EXCLUSIVE, Some(2)),
     // PostgreSQL has ROW SHARE here.
     ("INSERT INTO @_child VALUES (#)", 0, Some(0)),

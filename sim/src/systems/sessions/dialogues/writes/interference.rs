@@ -7,8 +7,9 @@ use crate::systems::sessions::said::Wrong;
 const TRIGGERED_DATA_CHANGE: &str = "27000";
 
 /// Writes to the row with the key `#`, each with what it adds to the columns. `None` deletes the row.
-const WRITES: [(&str, Option<[i64; 3]>); 7] = [
+const WRITES: [(&str, Option<[i64; 3]>); 8] = [
     ("UPDATE @own SET k = k + 10 WHERE k = #", Some([10, 0, 0])),
+    ("UPDATE @own SET a = a WHERE k = #", Some([0, 0, 0])),
     ("UPDATE @own SET a = a + 1 WHERE k = #", Some([0, 1, 0])),
     ("UPDATE @own SET b = b + 1 WHERE k + 0 = #", Some([0, 0, 1])),
     ("INSERT INTO @own VALUES (#) ON CONFLICT (k) DO UPDATE SET b = 2", Some([0, 0, 2])),
@@ -31,6 +32,8 @@ impl Dialogue<'_> {
         ))?;
         for row in ["0", "0", "1"] {
             let (outer, outer_effect) = self.scene.choose(&WRITES);
+            let with = self.scene.choose(&["", "WITH idle AS (DELETE FROM @own WHERE k = 9) "]);
+            let outer = format!("{with}{outer}");
             let found = outcome(&self.ask(&outer.replace('#', row)))
                 .and_then(|_| outcome(&self.ask("SELECT * FROM @own")))
                 .map(sorted);

@@ -79,6 +79,8 @@ pub struct Progress {
     pub is_row_by_row: bool,
     /// The rows that the write in its WITH has returned, once that has run.
     pub common_rows: Option<Vec<Row>>,
+    /// The write in its WITH, until that runs, if the main statement reads its rows.
+    pub read_common: Option<Statement>,
     /// The assigned columns, for each table and event that has begun.
     assigned: [[Option<Columns>; 3]; 2],
     changes: [Vec<Change>; 2],
@@ -114,6 +116,14 @@ impl State {
 
     pub fn changes(&self, table: usize) -> impl Iterator<Item = Change> {
         self.progress.changes[table].iter().copied()
+    }
+
+    /// Runs the write in WITH, if the main statement reads it. That statement has fired its BEFORE STATEMENT triggers.
+    pub fn read_common(&mut self) -> Outcome {
+        if let Some(common) = self.progress.read_common.take() {
+            self.progress.common_rows = Some((common.run)(self)?);
+        }
+        Ok(())
     }
 
     /// Runs a write with all that follows it.

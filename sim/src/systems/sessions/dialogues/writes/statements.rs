@@ -18,21 +18,27 @@ struct Generator<'s> {
     returns: bool,
     /// Whether a write in WITH has defined the table `w`.
     has_common: bool,
+    /// Whether the statement reads `w`.
+    reads_common: bool,
 }
 
 pub fn draw(scene: &mut Scene, schema: Schema, variables: &'static [&'static str], returns: bool) -> Statement {
     let level = scene.choose(&[Level::Plain, Level::Plain, Level::Queries, Level::Volatile]);
     let scope = Scope { variables, level, ..Scope::default() };
     let write = |scene: &mut Scene, returns, has_common| {
-        Generator { table: scene.below(2), scene, schema, scope, returns, has_common }.write()
+        let mut generator =
+            Generator { table: scene.below(2), scene, schema, scope, returns, has_common, reads_common: false };
+        (generator.write(), generator.reads_common)
     };
     let has_common = scene.one_in(6);
-    let mut whole = write(scene, returns, has_common);
+    let (mut whole, reads_common) = write(scene, returns, has_common);
     if has_common {
-        let (first, second) = (write(scene, true, false), whole);
+        let (first, second) = (write(scene, true, false).0, whole);
         whole = Statement::new(format!("WITH w (k, a, b) AS ({}) {}", first.sql, second.sql), move |state| {
-            state.progress.common_rows = Some((first.run)(state)?);
-            (second.run)(state)
+            state.progress.read_common = reads_common.then(|| first.clone());
+            let rows = (second.run)(state)?;
+            // A write that nothing reads comes last.
+            if reads_common { Ok(rows) } else { (first.run)(state).map(|_| rows) }
         });
     }
     Statement::new(whole.sql.clone(), move |state| state.complete(&whole, has_common || level == Level::Volatile))
@@ -80,6 +86,7 @@ impl Generator<'_> {
 
     fn source(&mut self) -> Expression<Vec<Row>> {
         if self.has_common && !self.scene.one_in(4) {
+            self.reads_common = true;
             return Expression::new("w s", |state, _| state.progress.common_rows.clone().expect("WITH has run"));
         }
         if self.scene.one_in(2) {
@@ -197,7 +204,8 @@ impl Generator<'_> {
         Statement::new(sql, move |state| {
             state.begin(table, Event::Insert, Columns::default())?;
             update.iter().try_for_each(|(assigned, ..)| state.begin(table, Event::Update, *assigned))?;
-            let (mut written, mut returned) = (Vec::new(), Vec::new());
+            state.read_common()?;
+            let mut returned = Vec::new();
             for (row, source) in proposals.value(state) {
                 let Some([_, Some(row)]) = state.admit(table, [None, Some(row.of(state, [source; 2]))])? else {
                     continue;
@@ -208,19 +216,16 @@ impl Generator<'_> {
                     (None, _) => Some([None, Some(row)]),
                     (Some(_), None) => None,
                     (Some(old), Some((_, new, filter))) => {
-                        require(!written.contains(&old), CARDINALITY_VIOLATION)?;
+                        require(state.changes(table).all(|[_, new]| new != Some(old)), CARDINALITY_VIOLATION)?;
                         let change = [Some(old), Some(new.of(state, [old, row]))];
                         if !filter.of(state, [old, row]) {
                             continue;
                         }
-                        // The write in WITH has left this row. PostgreSQL refuses to update it, and the engine does not.
-                        assume(state.changes(table).all(|[_, new]| new != Some(old)))?;
                         state.admit(table, change)?
                     }
                 };
                 let Some(change @ [_, Some(new)]) = change else { continue };
                 state.store(table, &[change])?;
-                written.push(new);
                 returned.push(returning.of(state, [new, NULLS]));
             }
             Ok(returned)
@@ -243,6 +248,7 @@ impl Generator<'_> {
         let returning = self.returning(scope);
         Statement::new(format!("{head}{from}{}{}", filter.sql, returning.sql), move |state| {
             state.begin(table, event, assigned.unwrap_or_default())?;
+            state.read_common()?;
             let sources = join.as_ref().map_or_else(|| vec![NULLS], |(source, _)| source.value(state));
             let (targets, mut changes, mut returned) = (state.visible(table).to_vec(), Vec::new(), Vec::new());
             for old in targets {
@@ -260,7 +266,9 @@ impl Generator<'_> {
                 if state.changes(table).any(|[changed, _]| changed == Some(old)) {
                     continue;
                 }
-                let Some(change) = state.admit(table, [Some(old), new])? else { continue };
+                // A row that a trigger skips is still there for its next partner.
+                let mut tries = partners.iter().filter_map(|_| state.admit(table, [Some(old), new]).transpose());
+                let Some(change) = tries.next().transpose()? else { continue };
                 changes.push(change);
                 returned.push(compute(state, &returning, change[1].unwrap_or(old))?);
             }
@@ -311,13 +319,22 @@ impl Generator<'_> {
                     let chosen =
                         clauses.iter().find(|when| when.is_matched == old.is_some() && when.condition.of(state, rows));
                     let Some(When { event: Some(_), new, .. }) = chosen else { continue };
-                    let is_first = old.is_none() || changes.iter().all(|change| change[0] != old);
-                    // An earlier row may already have violated a constraint.
-                    assume(is_first || !is_volatile)?;
-                    require(is_first, CARDINALITY_VIOLATION)?;
                     changes.push([old, new.as_ref().map(|new| new.of(state, rows))]);
                 }
             }
+            let is_repeated = |at: &usize| {
+                changes[*at][0].is_some() && changes.iter().filter(|other| other[0] == changes[*at][0]).count() > 1
+            };
+            let repeated: Vec<usize> = (0..changes.len()).filter(is_repeated).collect();
+            if !repeated.is_empty() && state.progress.is_row_by_row {
+                // Whichever of the two changes comes first, no trigger may skip it, and no row may violate a constraint before.
+                assume(!is_volatile && repeated.len() == 2)?;
+                for &at in &repeated {
+                    let others = [&changes[..at], &changes[at + 1..]].concat();
+                    assume(state.clone().write(table, &others).is_ok_and(|made| made.len() == others.len()))?;
+                }
+            }
+            require(repeated.is_empty(), CARDINALITY_VIOLATION)?;
             Ok(vec![NULLS; state.write(table, &changes)?.len()])
         })
     }

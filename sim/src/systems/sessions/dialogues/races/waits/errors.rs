@@ -67,6 +67,11 @@ impl Round<'_> {
                     })
                 })
             }
+            // Escalation and constraints lock ranges, in which nobody knows the free rows.
+            Command::LockRows { wait: Wait::Skip, .. } => {
+                let has_written = |other: &Session| other.open.as_ref().is_some_and(|open| open.has_written);
+                !pending.is_alone || self.may_escalate || self.changes_schema || self.sessions.values().any(has_written)
+            }
             _ => false,
         }
     }

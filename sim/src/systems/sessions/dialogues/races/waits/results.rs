@@ -197,8 +197,7 @@ impl Round<'_> {
             let [seen, awaited] = [held.snapshot, pending.awaited].map(|at| self.state_at(at).tables[table][key]);
             compare(self.scene, "a row that a statement has waited for", &seen, &awaited)?;
         }
-        // With one snapshot and an escalated lock, only the commit notices a change.
-        if self.all_lock && !session.is_exposed && (moves || !self.may_escalate) {
+        if self.all_lock && !session.is_exposed {
             self.check_unchanged(held)?;
         }
         Ok(())
