@@ -94,6 +94,11 @@ fn stored_texts_keep_their_meaning() {
     run_on_stored(include_bytes!("../stored/texts/data"), include_str!("../stored/texts.slt"));
 }
 
+#[test]
+fn stored_calls_and_bodies_keep_their_objects() {
+    run_on_stored(include_bytes!("../stored/bodies/data"), include_str!("../stored/bodies.slt"));
+}
+
 fn run_on_stored(data: &[u8], script: &str) {
     let disk = MemDisk::new();
     disk.create_dir("data").unwrap();

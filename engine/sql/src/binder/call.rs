@@ -49,6 +49,7 @@ impl Scoped<'_, '_> {
             return self.field_of(row, field);
         }
         self.binder.check_schema(call)?;
+        self.binder.choose_built_in(call.position, name);
         if let Some(typed) = self.added_call(call)? {
             return Ok(typed);
         }
@@ -90,6 +91,7 @@ impl Scoped<'_, '_> {
             *text = self.binder.catalog.resolve(&sequence)?.to_sql().into();
             self.binder.catalog.amend(|mention| mention.is_string = true);
         }
+        self.binder.settle_reference(call, &mut args)?;
         let typed = self.call_with_bounds(call, args)?;
         if matches!(&typed.expr, Expr::Call(function, _) if function.returns_rows())
             && !matches!(self.clause, "SELECT" | "GROUP BY" | "ORDER BY")

@@ -44,12 +44,15 @@ impl Binder<'_> {
             BaseType::BuiltIn(datatype) => Column::new("", self.dialect.get().type_for(*datatype)),
             BaseType::Named(name) => match self.catalog.object(&self.catalog.resolve(name)?)? {
                 Some(Object::Enum(id)) => Column::new("", DataType::Enum(id)),
-                None if let Some(datatype) = DataType::special(&name.name) => Column::new("", datatype),
                 Some(Object::Domain(_)) if *is_array => return Err(Error::unsupported("an array of a domain").into()),
                 Some(Object::Domain(mut domain)) => {
                     let mut column = Column { nullable: true, default: None, ..domain.columns.remove(0) };
                     column.details.domain = Some(domain.name);
                     return Ok(column);
+                }
+                _ if let Some(datatype) = DataType::special(&name.name) => {
+                    self.choose_built_in(name.position, &name.name);
+                    Column::new("", datatype)
                 }
                 _ => {
                     return Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("there is no type {:?}", name.name))

@@ -52,7 +52,7 @@ impl Scoped<'_, '_> {
             ast::Expr::Literal(value) => self.literal(value),
             ast::Expr::Parameter(number) => self.parameter(*number),
             ast::Expr::Column { table, name, position } if let Some(locals) = self.binder.locals() => {
-                self.local(locals, table.as_deref(), name).map_err(|error| error.at(position.0))
+                self.local(locals, table.as_deref(), name, *position).map_err(|error| error.at(position.0))
             }
             ast::Expr::Column { table, name, position } => self
                 .column(table.as_deref(), name)

@@ -230,6 +230,9 @@ impl Binder<'_> {
                 .map(|column| column.name.clone())
                 .collect(),
         };
+        if matches!(condition, ast::JoinCondition::Natural) {
+            self.uses.natural.borrow_mut().extend(shared.iter().cloned());
+        }
         let mut equalities = Vec::with_capacity(shared.len());
         let mut merged = Vec::with_capacity(shared.len());
         for name in &shared {

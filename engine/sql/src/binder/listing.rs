@@ -7,7 +7,6 @@ use super::trigger::old_and_new;
 use super::{Binder, Output, Query, Result, Scope};
 use crate::algebra::{Expr, Node};
 use crate::catalog::Catalog;
-use crate::error::Failure;
 use crate::functions::sizes::MEASURED_COLUMNS;
 use crate::functions::{Function, Registry};
 use crate::names::QualifiedName;
@@ -91,19 +90,15 @@ impl Binder<'_> {
         let empty = Listing::empty(self.functions.natives(), Some(self.text_binder()));
         let binder = Self { depth: Cell::new(depth), listing: OnceCell::from(Arc::new(empty)), ..self };
         let mut described = Described::default();
-        binder.catalog.mentions.replace(Some(Vec::new()));
-        let bound = match kind {
-            Text::Expression(table) => binder.read_by(text, table).map(|reads| described.reads = reads),
-            Text::Query(shapes) => binder.returned_by(text, shapes).map(|columns| described.columns = columns),
-        };
-        described.mentions = binder.catalog.mentions.take().unwrap_or_default();
-        described.routines = binder.uses.routines.take();
-
-        match bound {
-            Ok(()) => Ok(described),
-            Err(Failure::Sql(error)) if !error.is_interruption() => Ok(described),
-            Err(failure) => Err(failure),
-        }
+        let examined = binder.noting(text, || {
+            match kind {
+                Text::Expression(table) => described.reads = binder.read_by(text, table)?,
+                Text::Query(shapes) => described.columns = binder.returned_by(text, shapes)?,
+                Text::Body(name, routine) => drop(binder.stored_body(text, name, routine)?),
+            }
+            Ok(None)
+        })?;
+        Ok(Described { mentions: examined.mentions, routines: binder.uses.routines.take(), ..described })
     }
 
     fn read_by(&self, text: &str, table: &Table) -> Result<Vec<usize>> {

@@ -5,24 +5,32 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use super::additions::Spelling;
 use super::expression::Scoped;
 use super::scope::table_columns;
 use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node};
 use crate::error::{Error, SqlState, fail};
 use crate::functions::routine::{Place, Stack};
-use crate::schema::Modifiers;
+use crate::schema::{Binding, Modifiers};
 use crate::syntax::ast;
 use crate::syntax::ast::program::Precedence;
 
 pub(crate) struct Locals<'v> {
     variables: &'v Stack,
+    binding: &'v Binding,
     places: RefCell<Vec<Place>>,
+    /// The variables that are written with the name of their routine, each with a spelling that does without.
+    pub(super) labelled: RefCell<Vec<Spelling>>,
 }
 
 impl<'v> Locals<'v> {
-    pub fn new(variables: &'v Stack) -> Self {
-        Self { variables, places: RefCell::default() }
+    pub fn new(variables: &'v Stack, binding: &'v Binding) -> Self {
+        Self { variables, binding, places: RefCell::default(), labelled: RefCell::default() }
+    }
+
+    pub(super) fn binding(&self) -> &'v Binding {
+        self.binding
     }
 
     /// Where the value of each parameter comes from.
@@ -70,7 +78,13 @@ impl<'a> Binder<'a> {
 impl Scoped<'_, '_> {
     /// A name within a routine, where it can also be a variable.
     #[inline(never)]
-    pub(super) fn local(&self, locals: &Locals<'_>, table: Option<&str>, name: &str) -> Result<Typed> {
+    pub(super) fn local(
+        &self,
+        locals: &Locals<'_>,
+        table: Option<&str>,
+        name: &str,
+        position: ast::Position,
+    ) -> Result<Typed> {
         let column = self.column(table, name).or_else(|error| self.whole_row(table, name)?.ok_or(error.into()));
         let place = locals.variables.find(table, name).or_else(|error| column.as_ref().map(|_| None).or(Err(error)))?;
         let is_alias = table.is_none() && self.aliases.iter().any(|(alias, _)| alias == name);
@@ -82,7 +96,14 @@ impl Scoped<'_, '_> {
                 Err(error.with_hint("qualify the column, or rename the variable").into())
             }
             (_, Err(error), Precedence::None | Precedence::Column) if error.is(SqlState::AMBIGUOUS_COLUMN) => column,
-            (Some(place), ..) => Ok(self.binder.variable(locals, place)),
+            (Some(place), ..) => {
+                if let (Some(position), Some(_), None) = (position.0, table, place.field)
+                    && name != "*"
+                {
+                    locals.labelled.borrow_mut().push(Spelling { position, written: format!("${}", place.slot + 1) });
+                }
+                Ok(self.binder.variable(locals, place))
+            }
         }
     }
 

@@ -10,6 +10,7 @@ mod aggregate;
 mod call;
 mod cast;
 mod check;
+mod choices;
 mod dml;
 mod expression;
 mod from;
@@ -49,7 +50,7 @@ use crate::functions::Registry;
 use crate::functions::environment::Environment;
 use crate::locking::need_listing;
 use crate::names::QualifiedName;
-use crate::schema::{Modifiers, Privilege, Table};
+use crate::schema::{Binding, Modifiers, Privilege, Table};
 use crate::settings::Variables;
 use crate::syntax::edition::Edition;
 use crate::syntax::{ast, parse_query};
@@ -57,13 +58,14 @@ use crate::system::Listing;
 use crate::types::{Column, DataType, Dialect};
 
 pub(crate) use check::Check;
+pub(crate) use choices::Choices;
 pub(crate) use dml::{Assignments, Delete, Insert, OnConflict, Returning, Target, Update};
 pub(crate) use load::Load;
 pub(crate) use locals::Locals;
 pub(crate) use merge::{Merge, Merging};
 pub(crate) use policy::{PolicyCheck, PolicyChecks};
 pub(crate) use routine::Invocation;
-pub(crate) use stored::Rename;
+pub(crate) use stored::{Examined, Rename};
 pub(crate) use trigger::{Armed, Reaction, TSVECTOR_TRIGGER, Triggers};
 
 use locks::Locks;
@@ -303,7 +305,12 @@ impl<'a> Binder<'a> {
     }
 
     pub fn query(&self, query: &ast::Query) -> Result<Query> {
-        self.bind_query(query, Context::default())
+        let bind = |shapes| self.bind_query(query, Context { shapes, ..Context::default() });
+        match self.locals.map(Locals::binding) {
+            None | Some(Binding::AtCall) => bind(None),
+            Some(Binding::AtCreation(shapes)) => self.catalog.in_stored(|| bind(Some(shapes))),
+            Some(Binding::Unrecorded) => self.catalog.with_temporary_last(|| bind(None)),
+        }
     }
 
     /// Binds a query whose rows go to the client.

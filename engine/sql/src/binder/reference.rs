@@ -5,8 +5,12 @@
 
 use super::{Binder, Query, Result, Typed, select};
 use crate::algebra::{Binary, Expr};
-use crate::syntax::ast::{self, Body, Item};
-use crate::types::DataType;
+use crate::catalog::Object;
+use crate::names::{CATALOG, QualifiedName};
+use crate::syntax::ast::{self, Body, Item, Name, Position};
+use crate::syntax::{Lexer, Token, TokenKind};
+use crate::system::{is_built_in_type, system_table};
+use crate::types::{DataType, Value};
 
 /// Vectors are texts, so only their names tell them from the texts of arrays.
 const VECTORS: [&str; 6] = ["indclass", "indcollation", "indkey", "indoption", "proargtypes", "tgattr"];
@@ -26,6 +30,52 @@ fn is_oid(typed: &Typed) -> bool {
 }
 
 impl Binder<'_> {
+    /// The object of a user that a literal of a reference type names.
+    fn referent(&self, kind: &str, literal: &str, position: Position) -> Result<Option<QualifiedName>> {
+        let name = Name { position, ..Name::parse(literal) };
+        let is_built_in = |is_one: bool| is_one && name.schema.as_deref().is_none_or(|schema| schema == CATALOG);
+        let full = match kind {
+            "regclass" if system_table(name.schema.as_deref(), &name.name).is_none() => self.catalog.resolve(&name)?,
+            "regtype" if !is_built_in(is_built_in_type(&name.name)) => self.catalog.resolve(&name)?,
+            "regproc" if !is_built_in(self.functions.is_scalar(&name.name)) => self.catalog.resolve_routine(&name)?,
+            _ => return Ok(None),
+        };
+        self.catalog.amend(|mention| mention.is_string |= position.0 == Some(mention.position));
+        let is_key = |object: &Option<Object>| object.is_none() && kind == "regclass";
+        let object = self.catalog.object(&full)?;
+        Ok((object.is_some() || is_key(&object) && self.catalog.table_of_key(&full)?.is_some()).then_some(full))
+    }
+
+    /// Gives the literal in `'name'::regclass` of a stored text its schema. The cast itself uses the search path of the session.
+    #[inline(never)]
+    pub(super) fn settle_reference(&self, call: &ast::Call, args: &mut [Typed]) -> Result<()> {
+        if let ([ast::Expr::Literal(Value::Text(literal))], [arg]) = (&call.args[..], args)
+            && kind(&call.name) == Some(&*call.name)
+            && !self.catalog.is_of_session()
+            && let Some(full) = self.referent(&call.name, literal, Position::default())?
+        {
+            arg.expr = Expr::Constant(full.to_sql().into());
+        }
+        Ok(())
+    }
+
+    /// Lets the catalog note the objects that a text names in such literals. They have no position in its syntax tree.
+    pub(super) fn mention_references(&self, text: &str) -> Result<()> {
+        let tokens: Vec<Token<'_>> = Lexer::new(text).filter(|token| !token.is(CATALOG) && !token.is(".")).collect();
+        for window in tokens.windows(3) {
+            if let [literal, cast, to] = window
+                && literal.kind == TokenKind::String
+                && literal.text.starts_with('\'')
+                && (cast.is("::") || cast.is("AS"))
+                && let Some(to) = to.name()
+            {
+                let name = literal.text[1..literal.text.len() - 1].replace("''", "'");
+                self.referent(&to, &name, Position(literal.position()))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Converts an expression to its name, if it is a reference.
     pub(super) fn as_name(&self, written: &ast::Expr, typed: Typed) -> Result<Typed> {
         match kind_of(written) {

@@ -33,6 +33,10 @@ pub(crate) struct Uses {
     pub joins: Cell<usize>,
     /// Where a name of the user came before one of Orrery's additions.
     pub spellings: RefCell<Vec<super::additions::Spelling>>,
+    /// What the calls have chosen, while the catalog takes mentions.
+    pub choices: RefCell<super::Choices>,
+    /// The columns that NATURAL joins compare.
+    pub natural: RefCell<Vec<String>>,
 }
 
 /// A routine with an argument for each parameter.
@@ -49,6 +53,8 @@ struct Fit {
     cost: usize,
     /// The number of the parameter for each argument.
     places: Vec<usize>,
+    /// For each argument, the declared type that it is converted to.
+    conversions: Vec<Option<DataType>>,
     /// The type of `anyelement`.
     element: Option<DataType>,
     /// The number of the VARIADIC parameter, if it gets its elements as arguments of their own.
@@ -155,6 +161,7 @@ impl Binder<'_> {
             return Err(error.with_hint("use CAST").into());
         }
         self.catalog.require(Privilege::Execute, routine.id, &name)?;
+        self.choose_routine(call.position, &call.name, routine.id, fit.conversions.clone());
         let (given, args) = (args, self.arguments(&routine, &fit, args)?);
         let outputs = routine.arguments().enumerate().filter(|(_, parameter)| parameter.mode.is_output());
         let outputs =
@@ -175,7 +182,13 @@ impl Binder<'_> {
         let parameters: Vec<_> = routine.arguments().collect();
         let variadic = parameters.iter().position(|parameter| parameter.mode == ParameterMode::Variadic);
         let variadic = variadic.filter(|_| !call.is_variadic);
-        let mut fit = Fit { cost: variadic.is_some().into(), places: Vec::new(), element: None, spread: variadic };
+        let mut fit = Fit {
+            cost: variadic.is_some().into(),
+            places: Vec::new(),
+            conversions: Vec::new(),
+            element: None,
+            spread: variadic,
+        };
         for (at, (arg, syntax)) in args.iter().zip(&call.args).enumerate() {
             let place = match named(syntax).0 {
                 Some(name) => parameters.iter().position(|parameter| parameter.name == name),
@@ -185,19 +198,24 @@ impl Binder<'_> {
                 return Ok(None);
             };
             let is_spread = Some(place) == variadic;
+            let mut conversion = None;
             let cost = match (&parameters[place].datatype, arg.argument()) {
                 (Declared::AnyArray, Some(given)) if !is_spread => {
                     fit.unify(given.element()).filter(|_| given.is_array())
                 }
                 (Declared::AnyArray | Declared::AnyElement, Some(given)) => fit.unify(given),
                 (declared, _) => {
-                    let to = self.actual(declared, None)?.datatype();
-                    to.and_then(|to| self.cost(arg, if is_spread { to.element() } else { to }))
+                    let to =
+                        self.actual(declared, None)?.datatype().map(|to| if is_spread { to.element() } else { to });
+                    let is_generic = matches!(declared, Declared::AnyArray | Declared::AnyElement);
+                    conversion = to.filter(|to| !is_generic && *to != DataType::Record && arg.argument() != Some(*to));
+                    to.and_then(|to| self.cost(arg, to))
                 }
             };
             let Some(cost) = cost else { return Ok(None) };
             fit.cost += 2 * cost;
             fit.places.push(place);
+            fit.conversions.push(conversion);
         }
         let is_complete =
             parameters.iter().enumerate().all(|(at, own)| own.default.is_some() || fit.places.contains(&at));

@@ -6,14 +6,28 @@
 use std::collections::BTreeMap;
 
 use super::additions::Spelling;
-use super::{Binder, Context, Query, Result, Scope, Typed};
+use super::{Binder, Choices, Context, Locals, Query, Result, Scope, Typed};
 use crate::algebra::Expr;
 use crate::catalog::Mention;
-use crate::error::Failure;
+use crate::error::{Error, Failure};
+use crate::functions::routine::{Stack, Variable};
 use crate::names::{QualifiedName, quote};
-use crate::syntax::{parse_expression, parse_query};
+use crate::schema::{Binding, Routine};
+use crate::syntax::edition::Edition;
+use crate::syntax::{ast, parse_expression, parse_in_routine, parse_query};
 use crate::system::Text;
 use crate::types::{DataType, Value};
+
+/// What binding tells of a stored text. With an error, it has only what came before that.
+pub(crate) struct Examined {
+    /// In their order in the text.
+    pub mentions: Vec<Mention>,
+    pub choices: Choices,
+    /// The plan of a query or a body; `None` for an expression.
+    pub bound: std::result::Result<Option<Query>, Error>,
+    /// The columns that NATURAL joins compare.
+    pub natural: Vec<String>,
+}
 
 /// The new name of an object; `None` if it keeps its name.
 pub(crate) type Rename<'r> = &'r dyn Fn(&QualifiedName) -> Option<QualifiedName>;
@@ -27,25 +41,78 @@ impl Binder<'_> {
         self.as_stored(|| self.bind_query(&parse_query(text)?, Context { shapes: Some(shapes), ..Context::default() }))
     }
 
-    /// Writes the names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
-    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: Rename<'_>) -> Result<String> {
+    /// Binds the body of a routine. Also returns where it has the name of the routine before a parameter.
+    pub(super) fn stored_body(
+        &self,
+        text: &str,
+        name: &QualifiedName,
+        routine: &Routine,
+    ) -> Result<(Query, Vec<Spelling>)> {
+        let ast::Node::Query(query) = parse_in_routine(text)?.node else {
+            return Err(Error::unsupported("a write in RETURN").into());
+        };
+        let inputs = routine.parameters.iter().filter(|parameter| parameter.mode.is_input()).map(|parameter| {
+            let variable = Variable::new(&parameter.name, self.actual(&parameter.datatype, None)?, Value::Null);
+            Ok(Variable { label: Some(name.name.as_str().into()), ..variable })
+        });
+        let variables = Stack::of_parameters(inputs.collect::<Result<Vec<_>>>()?);
+        let locals = Locals::new(&variables, &Binding::AtCall);
+        // `self` outlives the variables, so it cannot refer to them.
+        let new = Binder::new(self.catalog, self.functions, &[]).with_dialect(self.dialect.get());
+        let inner =
+            Binder { depth: self.depth.clone(), listing: self.listing.clone(), ..new }.with_locals(Some(&locals));
+        inner.edition.set(Edition::of(text));
+        let bound = inner.bind_query(&query, Context { shapes: Some(routine.binding.objects()), ..Context::default() });
+        self.uses.routines.borrow_mut().extend(inner.uses.routines.take());
+        self.uses.spellings.borrow_mut().extend(inner.uses.spellings.take());
+        self.uses.choices.borrow_mut().extend(inner.uses.choices.take());
+        self.uses.natural.borrow_mut().extend(inner.uses.natural.take());
+        Ok((bound?, locals.labelled.take()))
+    }
+
+    /// Notes what a text names while `bind` binds it.
+    pub(super) fn noting(&self, text: &str, bind: impl FnOnce() -> Result<Option<Query>>) -> Result<Examined> {
         self.catalog.mentions.replace(Some(Vec::new()));
-        let bound = match kind {
+        let bound = self.mention_references(text).and_then(|()| bind());
+        let (mut mentions, choices) = (self.catalog.mentions.take().unwrap_or_default(), self.uses.choices.take());
+        let bound = match bound {
+            Err(Failure::Sql(error)) if !error.is_interruption() => Err(error),
+            other => Ok(other?),
+        };
+        // An object of that name was looked at, but the built-in one was taken.
+        let is_built_in = |position| choices.get(&position).is_some_and(|choice| choice.routine.is_none());
+        mentions.retain(|mention| mention.is_string || !is_built_in(mention.position));
+        mentions.sort_by_key(|mention| mention.position);
+        mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
+        Ok(Examined { mentions, choices, bound, natural: self.uses.natural.take() })
+    }
+
+    pub fn examine(&self, text: &str, kind: Text<'_>) -> Result<Examined> {
+        self.examine_for(text, kind, &|_| None)
+    }
+
+    fn examine_for(&self, text: &str, kind: Text<'_>, rename: Rename<'_>) -> Result<Examined> {
+        self.noting(text, || match kind {
             Text::Expression(table) => {
                 let mut scope = Scope::of_table(table, table.bare_name());
                 // The text may be the condition of a trigger.
                 scope.append(super::trigger::old_and_new(table), table.columns.len());
-                self.stored_expression(&scope, text).map(drop)
+                self.stored_expression(&scope, text).map(|_| None)
             }
-            Text::Query(shapes) => self.stored_query(text, shapes).map(drop),
-        };
-        let mut mentions = self.catalog.mentions.take().unwrap_or_default();
-        match bound {
-            Err(Failure::Sql(error)) if !error.is_interruption() => {}
-            other => other?,
-        }
-        mentions.sort_by_key(|mention| mention.position);
-        mentions.dedup_by_key(|mention| (mention.position, mention.is_string));
+            Text::Query(shapes) => self.stored_query(text, shapes).map(Some),
+            Text::Body(name, routine) => {
+                let (query, labelled) = self.stored_body(text, name, routine)?;
+                if rename(name).is_some_and(|new| new.name != name.name) {
+                    self.uses.spellings.borrow_mut().extend(labelled);
+                }
+                Ok(Some(query))
+            }
+        })
+    }
+
+    /// Writes the names that `rename` returns in place of the old ones. A text with an error is only changed up to that.
+    pub fn rename_in(&self, text: &str, kind: Text<'_>, rename: Rename<'_>) -> Result<String> {
+        let Examined { mentions, .. } = self.examine_for(text, kind, rename)?;
         let mut edits = BTreeMap::new();
         for Spelling { position, written } in self.uses.spellings.take() {
             edits.insert((position, false), written);
@@ -89,6 +156,7 @@ impl Binder<'_> {
                 .walk(0, &mut visit);
             }
             Text::Query(shapes) => self.stored_query(text, shapes)?.node.walk(0, &mut visit),
+            Text::Body(name, routine) => self.stored_body(text, name, routine)?.0.node.walk(0, &mut visit),
         }
         Ok(all)
     }

@@ -20,6 +20,7 @@
 //! commit validates, so no statement outruns a schema change. A [`Catalog`] also records what it reads: a cached plan
 //! is valid as long as these keys keep their values.
 
+mod bodies;
 mod caller;
 pub(crate) mod checks;
 mod defaults;
@@ -148,6 +149,8 @@ pub(crate) struct Catalog<'a> {
     meter: Option<&'a Meter>,
     /// Whether names come from a stored text, where they have their schema unless that is `public`.
     is_in_stored: Cell<bool>,
+    /// Whether temporary tables come last in a search path that has no place for them.
+    has_temporary_last: Cell<bool>,
     /// The role whose privileges count instead of the session's.
     deputy: RefCell<Option<Role>>,
     /// The number of the innermost view whose query is being bound.
@@ -176,6 +179,7 @@ impl<'a> Catalog<'a> {
             variables,
             meter: variables.and_then(Variables::meter),
             is_in_stored: Cell::default(),
+            has_temporary_last: Cell::default(),
             deputy: RefCell::default(),
             view: Cell::default(),
             is_lent: Cell::default(),

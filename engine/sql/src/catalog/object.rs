@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{OBJECT, Result, View};
+use super::{OBJECT, Result, View, bodies};
 use crate::names::QualifiedName;
 use crate::schema::sequence::Sequence;
 use crate::schema::{Column, Details, Extras, Indexing, Placement, Policy, Routine, RowSecurity, Table};
@@ -163,7 +163,7 @@ impl Object {
             }
             Self::Schema(id) => Stored::Schema(id),
             Self::Extension(id, schema) => Stored::Extension(id, schema),
-            Self::Routines(all) => Stored::Routines(all),
+            Self::Routines(all) => Stored::Routines(all.into_iter().map(bodies::attach).collect::<Result<_>>()?),
             Self::Table(table) if table.dialect != Dialect::Orrery || table.columns.iter().any(is_new) => {
                 Stored::Table2(table.into())
             }
@@ -210,7 +210,7 @@ impl Object {
             }
             Stored::Schema(id) => Self::Schema(id),
             Stored::Extension(id, schema) => Self::Extension(id, schema),
-            Stored::Routines(all) => Self::Routines(all),
+            Stored::Routines(all) => Self::Routines(all.into_iter().map(bodies::detach).collect()),
             Stored::Domain(table) => Self::Domain(table.into()),
             Stored::Domain2(table, extras) => Self::Domain(Table { extras, ..table.into() }),
         };

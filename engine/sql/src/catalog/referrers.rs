@@ -28,7 +28,8 @@ const COMPLETE: &[u8] = &[1];
 /// What an object refers to. The variants are stored by position.
 #[derive(Serialize)]
 pub(crate) enum Referent {
-    /// A relation that a view reads, a type in the signature of a routine, or a sequence that a default draws from.
+    /// A relation that a view reads, a type in the signature of a routine, an object that its `RETURN` names, or a sequence that
+    /// a default draws from.
     Name(QualifiedName),
     /// The table that owns a sequence, or an enum in the signature of a routine.
     Id(u32),
@@ -74,6 +75,8 @@ fn referents(object: &Object) -> Vec<Referent> {
         }
         Object::Sequence(sequence) => referents.extend(sequence.owner.map(|(table, _)| Referent::Id(table))),
         Object::Routines(all) => {
+            let named = all.iter().flat_map(|routine| routine.binding.objects());
+            referents.extend(named.map(|(name, _)| Referent::Name(name.clone())));
             let parameters = all.iter().flat_map(|routine| &routine.parameters).map(|parameter| &parameter.datatype);
             for declared in parameters.chain(all.iter().flat_map(|routine| &routine.returns)) {
                 referents.extend(match declared {

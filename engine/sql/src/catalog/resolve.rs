@@ -31,6 +31,19 @@ impl Catalog<'_> {
         bound
     }
 
+    /// Runs `bind` so that a temporary table hides no other one.
+    pub fn with_temporary_last<T>(&self, bind: impl FnOnce() -> T) -> T {
+        let outer = self.has_temporary_last.replace(true);
+        let bound = bind();
+        self.has_temporary_last.set(outer);
+        bound
+    }
+
+    /// Whether somebody wants to know what the present text names. The texts of the views that it reads do not count.
+    pub fn takes_mentions(&self) -> bool {
+        !self.is_in_stored.get() && self.mentions.borrow().is_some()
+    }
+
     /// Whether names come from a statement of a session, and not from a stored text.
     pub fn is_of_session(&self) -> bool {
         self.variables.is_some() && !self.is_in_stored.get()
@@ -44,7 +57,11 @@ impl Catalog<'_> {
     /// Puts the schema of the session's temporary tables in the place of `pg_temp`, or else in front.
     fn with_temporary(&self, mut path: Vec<String>) -> Vec<String> {
         let place = path.iter().position(|schema| schema == TEMPORARY);
-        path.splice(place.map_or(0..0, |place| place..place + 1), self.temporary().filter(|_| self.is_of_session()));
+        let usual = if self.has_temporary_last.get() { path.len() } else { 0 };
+        path.splice(
+            place.map_or(usual..usual, |place| place..place + 1),
+            self.temporary().filter(|_| self.is_of_session()),
+        );
         path
     }
 

@@ -3,6 +3,7 @@
 use super::index::must_have_index;
 use super::passes::{self, Pass};
 use super::sequence::identity_column;
+use super::views::Outline;
 use super::{Change, Result};
 use crate::algebra::Expr;
 use crate::catalog::{Object, Statistics, put_table, referrers};
@@ -45,14 +46,18 @@ impl Change<'_> {
             (together, rest) = rest.split_at(passes::together(&table, rest));
             self.check_new_types(&before.conditions, &table, together)?;
             self.alter_together(&mut table, together)?;
-            if let ([Alteration::RenameColumn { from, to }], false) = (together, before.conditions.is_empty()) {
-                self.follow_name(&before.conditions, from, to)?;
+            if let [Alteration::RenameColumn { from, to }] = together {
+                self.follow_renamed_column(&before, from, to)?;
                 table = self.table(&alter.table)?;
             }
         }
         let cascades =
             alter.operations.iter().any(|operation| matches!(operation, Alteration::DropColumn { cascade: true, .. }));
-        self.keep_meanings(&table.qualified_name(), &before, cascades)
+        self.keep_meanings(&table.qualified_name(), &before, cascades)?;
+        if let [Alteration::RenameColumn { .. }] = alter.operations[..] {
+            self.keep_views(&table.qualified_name(), &before, Outline::eq, false)?;
+        }
+        Ok(())
     }
 
     /// Runs operations in the order of their [passes]. All changes of types read the rows as they were before.

@@ -322,6 +322,7 @@ impl Change<'_> {
             let message = format!("the new definition of view {name:?} must begin with its existing columns");
             return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
         }
+        let readers = before.is_some().then(|| self.meanings(name)).transpose()?;
         let id = match before {
             Some(before) => before.id,
             None => self.new_id()?,
@@ -336,7 +337,8 @@ impl Change<'_> {
         };
         put(self.txn, name, Object::View(view))?;
         // Views that read this one must stay valid, and must not form a cycle through it.
-        self.check_views(name, false)
+        self.check_views(name, false)?;
+        readers.map_or(Ok(()), |readers| self.keep_readers_of_view(name, &readers))
     }
 }
 

@@ -109,7 +109,7 @@ impl Change<'_> {
 
     /// Drops the views that read `name`, and those that read them; without `cascade`, fails if there are any.
     fn drop_dependents(&mut self, name: &QualifiedName, cascade: bool) -> Result<()> {
-        self.drop_routines_of_type(name, cascade)?;
+        self.drop_routines_using(name, cascade)?;
         let (views, with_policies) = (self.catalog().dependents(name)?, self.catalog().with_policies()?);
         self.drop_policies_on(name, &with_policies, cascade)?;
         for View { name: view, .. } in views {

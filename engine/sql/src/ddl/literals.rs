@@ -1,10 +1,10 @@
 //! Literals in stored texts whose meaning could change: a time depends on the time zone, an interval on its style, and a label on its enum.
 
+use super::texts::Bodies;
 use super::{Change, Result};
-use crate::catalog::{Caller, Object, put};
+use crate::catalog::{Caller, put};
 use crate::error::{Error, Failure};
 use crate::names::quote;
-use crate::schema::{Column, Declared, Policy, Routine, Table};
 use crate::system::Text;
 use crate::types::{DataType, Value};
 use engine_mvcc::Read;
@@ -70,52 +70,15 @@ impl Change<'_> {
         }
     }
 
-    fn respell_defaults(&self, routine: &mut Routine, edit: Edit<'_>) -> Result<()> {
-        for parameter in &mut routine.parameters {
-            let Some(text) = &mut parameter.default else { continue };
-            // A literal without a cast has the type of its parameter, as if that were a column.
-            let mut table = Table::new("", routine.dialect);
-            match &parameter.datatype {
-                Declared::Plain(datatype) => table.columns.push(Column::new("", *datatype)),
-                Declared::Domain(name) if let Some(Object::Domain(domain)) = self.object(name)? => table = domain,
-                _ => {}
-            }
-            self.respell(text, Text::Expression(&table), (!table.columns.is_empty()).then_some(0), edit)?;
-        }
-        Ok(())
-    }
-
     /// Changes the literals of all stored texts.
     pub(super) fn respell_all(&mut self, edit: Edit<'_>) -> Result<()> {
         let objects = self.catalog().objects(Read::Schema)?;
         let mut changed = Vec::new();
         for (name, old) in objects {
             let mut new = old.clone();
-            match (&mut new, &old) {
-                (Object::View(view), _) => self.respell(&mut view.query, Text::Query(&view.shapes), None, edit)?,
-                (Object::Table(table) | Object::Domain(table), Object::Table(old) | Object::Domain(old)) => {
-                    table
-                        .expressions_mut()
-                        .try_for_each(|text| self.respell(text, Text::Expression(old), None, edit))?;
-                    for text in table.policies_mut().iter_mut().flat_map(Policy::conditions_mut) {
-                        self.respell(text, Text::Expression(old), None, edit)?;
-                    }
-                    for (at, column) in table.columns.iter_mut().enumerate() {
-                        column
-                            .default
-                            .iter_mut()
-                            .try_for_each(|text| self.respell(text, Text::Expression(old), Some(at), edit))?;
-                    }
-                    if let Some(view) = &mut table.extras.view {
-                        let shapes = view.relations();
-                        self.respell(&mut view.query, Text::Query(&shapes), None, edit)?;
-                    }
-                }
-                (Object::Routines(all), _) => {
-                    all.iter_mut().try_for_each(|routine| self.respell_defaults(routine, edit))?;
-                }
-                _ => {}
-            }
+            self.for_each_text(&name, &mut new, Bodies::Bound, &mut |text, site| {
+                self.respell(text, site.kind, site.column, edit)
+            })?;
             changed.extend((new != old).then_some((name, new)));
         }
         changed.into_iter().try_for_each(|(name, object)| put(self.txn, &name, object))

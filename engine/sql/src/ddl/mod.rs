@@ -7,6 +7,7 @@
 
 mod alter;
 pub(crate) mod automatic;
+mod bodies;
 pub(crate) mod concurrent;
 mod constraints;
 mod copy;
@@ -17,6 +18,7 @@ pub(crate) mod estimate;
 mod index;
 mod literals;
 mod manage;
+mod namesakes;
 mod passes;
 mod password;
 mod policy;
@@ -30,6 +32,7 @@ mod rows;
 mod schema_objects;
 mod sequence;
 mod system;
+mod texts;
 mod trigger;
 mod types;
 mod vacuum;

@@ -11,10 +11,9 @@ use crate::algebra::Expr;
 use crate::catalog::{Object, put_table};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::{QualifiedName, quote};
-use crate::schema::{Policy, Routine, Table};
+use crate::schema::{Policy, Table};
 use crate::syntax::ast::Alteration;
 use crate::syntax::{Lexer, Token};
-use crate::system::Text;
 
 /// The most places of one name in a condition that a new name follows. Each combination of them may be tried.
 const MAX_PLACES: usize = 10;
@@ -65,6 +64,30 @@ impl Condition {
     fn depends_on(&self, to: &str) -> Error {
         dependent(format!("policy {:?} of table {:?} depends on {to}", self.policy, self.table))
     }
+}
+
+/// A text with a new name for a column or a table; `None` if it cannot follow.
+///
+/// The same word may also name other things, as in `tenant IN (SELECT tenant FROM members)`. So this tries the places of
+/// the word in all combinations, until the text reads exactly the same columns as before.
+pub(super) fn respelled(
+    text: &str,
+    from: &str,
+    to: &str,
+    is_same: &dyn Fn(&str) -> Result<bool>,
+) -> Result<Option<String>> {
+    let is_it = |token: &Token<'_>| token.name().as_deref() == Some(from);
+    let places: Vec<Token<'_>> = Lexer::new(text).filter(is_it).take(MAX_PLACES).collect();
+    for chosen in 0..1_u32 << places.len() {
+        let mut new = text.to_string();
+        for (_, place) in places.iter().enumerate().rev().filter(|(nth, _)| chosen >> nth & 1 == 1) {
+            new.replace_range(place.offset..place.end(), &quote::name(to));
+        }
+        if is_same(&new)? {
+            return Ok(Some(new));
+        }
+    }
+    Ok(None)
 }
 
 impl Change<'_> {
@@ -150,28 +173,18 @@ impl Change<'_> {
     }
 
     /// Lets the conditions follow a column or a table that has its new name already.
-    ///
-    /// The same word may also name other things, as in `tenant IN (SELECT tenant FROM members)`. So this tries the places of
-    /// the word in all combinations, until the condition reads exactly the same columns as before.
     pub(super) fn follow_name(&mut self, before: &[Condition], from: &str, to: &str) -> Result<()> {
-        'conditions: for condition in before {
+        for condition in before {
             let Some((mut table, text)) = self.stored(condition)? else { continue };
-            let is_it = |token: &Token<'_>| token.name().as_deref() == Some(from);
-            let places: Vec<Token<'_>> = Lexer::new(&text).filter(is_it).take(MAX_PLACES).collect();
-            for chosen in 0..1_u32 << places.len() {
-                let mut new = text.clone();
-                for (_, place) in places.iter().enumerate().rev().filter(|(nth, _)| chosen >> nth & 1 == 1) {
-                    new.replace_range(place.offset..place.end(), &quote::name(to));
-                }
-                if self.references(&table, &new, None)?.is_some_and(|now| now == condition.references) {
-                    if new != text {
-                        *condition.text(&mut table).expect("the text is from this table") = new;
-                        put_table(self.txn, table)?;
-                    }
-                    continue 'conditions;
-                }
+            let is_same =
+                |new: &str| Ok(self.references(&table, new, None)?.is_some_and(|now| now == condition.references));
+            let new = respelled(&text, from, to, &is_same)?.ok_or_else(|| {
+                condition.depends_on(&format!("the name {from:?}")).with_hint("drop the policy first")
+            })?;
+            if new != text {
+                *condition.text(&mut table).expect("the text is from this table") = new;
+                put_table(self.txn, table)?;
             }
-            return Err(condition.depends_on(&format!("the name {from:?}")).with_hint("drop the policy first").into());
         }
         Ok(())
     }
@@ -196,23 +209,6 @@ impl Change<'_> {
             }
             table.policies_mut().retain(|policy| policy.name != condition.policy);
             put_table(self.txn, table)?;
-        }
-        Ok(())
-    }
-
-    /// Fails if a new overload fits a call in a policy better than the one that the policy's author has chosen. Whoever may
-    /// create functions could otherwise decide which rows pass.
-    pub(super) fn check_new_overload(&self, name: &QualifiedName, routine: &Routine) -> Result<()> {
-        for table in self.catalog().with_policies()? {
-            for policy in table.policies() {
-                for text in policy.conditions().filter(|text| mentions(text, name)) {
-                    if self.calls(text, Text::Expression(&table), table.dialect, routine)? {
-                        let (policy, table) = (&policy.name, table.qualified_name());
-                        let message = format!("policy {policy:?} of table {table:?} would call this new overload");
-                        return Err(dependent(message).with_hint("cast the arguments in the policy first").into());
-                    }
-                }
-            }
         }
         Ok(())
     }

@@ -106,23 +106,16 @@ impl Change<'_> {
 
     /// Names the indexes that call a routine which gets another body.
     pub(super) fn warn_of_outdated_indexes(&self, routine: &Routine) -> Result<()> {
-        for name in self.indexes_calling(routine, Read::Data)? {
+        for name in self.indexes_calling(routine)? {
             let text = format!("index {name:?} has the results of the old body: REINDEX it if they differ");
             self.environment.variables().tell(Severity::Warning, text);
         }
         Ok(())
     }
 
-    /// Fails if a new overload fits a call in an index better than the function whose results the index has.
-    pub(super) fn check_indexed_calls(&self, overload: &Routine) -> Result<()> {
-        let Some(name) = self.indexes_calling(overload, Read::Schema)?.pop() else { return Ok(()) };
-        let error = super::drop::dependent(format!("index {name:?} would call this new overload"));
-        Err(error.with_hint("drop the index first, and create it again afterwards").into())
-    }
-
-    fn indexes_calling(&self, routine: &Routine, read: Read) -> Result<Vec<QualifiedName>> {
+    fn indexes_calling(&self, routine: &Routine) -> Result<Vec<QualifiedName>> {
         let mut names = Vec::new();
-        for (_, object) in self.catalog().objects(read)? {
+        for (_, object) in self.catalog().objects(Read::Data)? {
             let Object::Table(table) = object else { continue };
             for index in table.indexes.iter().filter(|index| stores_values(&table, index)) {
                 let mut calls_it = false;

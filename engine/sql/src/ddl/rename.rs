@@ -1,16 +1,15 @@
 //! RENAME TO and SET SCHEMA.
 //!
 //! Objects refer to each other by their names, also in SQL texts. So one pass over the catalog changes a name everywhere. As in
-//! PostgreSQL, the bodies of routines stay as they are.
+//! PostgreSQL, the bodies that are strings stay as they are.
 
+use super::texts::Bodies;
 use super::{Change, Result};
 use crate::binder::Rename;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
 use crate::names::QualifiedName;
-use crate::schema::{Policy, Table};
-use crate::system::Text;
-use crate::types::Dialect;
+use crate::schema::{Binding, Declared, Table};
 use engine_mvcc::Read;
 
 fn apply(rename: Rename<'_>, name: &mut QualifiedName) {
@@ -19,9 +18,23 @@ fn apply(rename: Rename<'_>, name: &mut QualifiedName) {
     }
 }
 
+fn rename_shapes(shapes: &mut [(QualifiedName, usize)], rename: Rename<'_>) {
+    for (name, _) in shapes {
+        apply(rename, name);
+    }
+}
+
 impl Change<'_> {
     /// The indexes and sequences of a table move to its new schema with it.
     pub(super) fn move_object(&mut self, from: &QualifiedName, to: &QualifiedName) -> Result<()> {
+        if self.has_built_in_namesake(to)
+            && let Some(object @ (Object::Routines(_) | Object::Enum(_) | Object::Domain(_))) = self.object(from)?
+        {
+            // A copy shows which texts it would take over.
+            self.must_be_free(to)?;
+            self.put_namesake(to, object, None)?;
+            remove(self.txn, to)?;
+        }
         let mut parts = Vec::new();
         if let Some(Object::Table(table)) = self.object(from)?.filter(|_| from.schema != to.schema) {
             parts.extend(table.all_indexes().map(|index| from.beside(&index.name)));
@@ -41,7 +54,7 @@ impl Change<'_> {
                 deferred::check_table(table, self.txn)?;
                 moved.push((self.conditions_to_move(table, &to)?, name.clone(), to));
             }
-            let new = self.renamed(old.clone(), rename)?;
+            let new = self.renamed(&name, old.clone(), rename)?;
             if new != old || rename(&name).is_some() {
                 changed.push((name, new));
             }
@@ -64,11 +77,15 @@ impl Change<'_> {
         changed.iter().try_for_each(|(_, object)| self.bind_texts(object))
     }
 
-    fn renamed(&self, mut object: Object, rename: Rename<'_>) -> Result<Object> {
+    fn renamed(&self, name: &QualifiedName, mut object: Object, rename: Rename<'_>) -> Result<Object> {
+        let catalog = self.catalog();
+        self.for_each_text(name, &mut object, Bodies::Bound, &mut |text, site| {
+            self.binder(&catalog).with_dialect(site.dialect).rename_in(text, site.kind, rename).map(|new| *text = new)
+        })?;
         match &mut object {
-            Object::Table(table) | Object::Domain(table) => self.rename_in_table(table, rename)?,
+            Object::Table(table) | Object::Domain(table) => self.rename_in_table(table, rename),
             Object::View(view) => {
-                self.rename_in_query(&mut view.query, &mut view.shapes, view.dialect, rename)?;
+                rename_shapes(&mut view.shapes, rename);
                 apply(rename, &mut view.name);
             }
             Object::Sequence(sequence) => apply(rename, &mut sequence.name),
@@ -78,36 +95,24 @@ impl Change<'_> {
                     *schema = new.schema;
                 }
             }
-            Object::Routines(all) => all.iter_mut().try_for_each(|routine| self.rename_in_routine(routine, rename))?,
+            Object::Routines(all) => {
+                for routine in all {
+                    routine.types_mut().filter_map(Declared::name_mut).for_each(|name| apply(rename, name));
+                    if let Binding::AtCreation(objects) = &mut routine.binding {
+                        rename_shapes(objects, rename);
+                    }
+                }
+            }
             Object::Enum(_) | Object::Schema(_) => {}
         }
         Ok(object)
     }
 
-    fn rename_in_query(
-        &self,
-        query: &mut String,
-        shapes: &mut [(QualifiedName, usize)],
-        dialect: Dialect,
-        rename: Rename<'_>,
-    ) -> Result<()> {
-        *query = self.binder(&self.catalog()).with_dialect(dialect).rename_in(query, Text::Query(shapes), rename)?;
-        for (name, _) in shapes {
-            apply(rename, name);
-        }
-        Ok(())
-    }
-
-    fn rename_in_table(&self, table: &mut Table, rename: Rename<'_>) -> Result<()> {
-        let (old, catalog) = (table.clone(), self.catalog());
-        let binder = self.binder(&catalog).with_dialect(table.dialect);
-        let in_text = |text: &mut String| binder.rename_in(text, Text::Expression(&old), rename).map(|new| *text = new);
-        table.expressions_mut().try_for_each(in_text)?;
-        table.policies_mut().iter_mut().flat_map(Policy::conditions_mut).try_for_each(in_text)?;
-        table.columns.iter_mut().flat_map(|column| &mut column.default).try_for_each(in_text)?;
+    fn rename_in_table(&self, table: &mut Table, rename: Rename<'_>) {
+        let old = table.clone();
         if let Some(view) = &mut table.extras.view {
             let mut shapes = view.relations();
-            self.rename_in_query(&mut view.query, &mut shapes, table.dialect, rename)?;
+            rename_shapes(&mut shapes, rename);
             view.set_relations(&shapes);
         }
         let domains = table.columns.iter_mut().flat_map(|column| &mut column.details.domain);
@@ -132,6 +137,5 @@ impl Change<'_> {
         if self.is_postgres() && table.name != old.name && !table.primary_key.is_empty() {
             table.key_name = Some(old.primary_key_name());
         }
-        Ok(())
     }
 }

@@ -10,7 +10,7 @@ use crate::syntax::ast::{
 use crate::syntax::parse_expression;
 use crate::system::Text;
 
-fn unless_public(name: &QualifiedName) -> Option<QualifiedName> {
+pub(super) fn unless_public(name: &QualifiedName) -> Option<QualifiedName> {
     (name.schema != PUBLIC).then(|| name.clone())
 }
 

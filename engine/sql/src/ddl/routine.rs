@@ -1,16 +1,15 @@
 //! Creates, alters and drops functions and procedures.
 //!
-//! Dependencies are not stored. DROP binds the texts of the schema to find those that call the routine. As in PostgreSQL, nothing
-//! depends on what a body names.
+//! Calls are not stored. DROP binds the texts of the schema to find those that call the routine. As in PostgreSQL, a
+//! routine depends on what its body names only if that is a [`RETURN expression`](super::bodies).
 
 use super::drop::dependent;
 use super::{Change, Result};
-use crate::binder::Rename;
 use crate::catalog::{Object, Properties, Referent, View, put, remove};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
 use crate::names::QualifiedName;
-use crate::schema::{Attributes, Declared, Language, Parameter, ParameterMode, Policy, Routine, Table};
+use crate::schema::{Attributes, Binding, Declared, Language, Parameter, ParameterMode, Policy, Routine, Table};
 use crate::syntax::ast::{Attribute, CreateRoutine, ObjectKind, RoutineAction, RoutineChange, Setting, Subject};
 use crate::syntax::parse_expression;
 use crate::system::Text;
@@ -34,15 +33,18 @@ impl Change<'_> {
                 self.put_routine(&name, routine.id, Some(routine))?;
             }
             RoutineAction::Drop { routines, cascade } => {
+                let mut found = Vec::new();
                 for subject in routines {
                     match self.own_routine(subject, noun) {
                         Err(error)
                             if is_optional
                                 && (error.is(SqlState::UNDEFINED_FUNCTION) || error.is(SqlState::UNDEFINED_OBJECT)) => {
                         }
-                        found => found.and_then(|(name, routine)| self.drop_routine(&name, &routine, *cascade))?,
+                        other => found.push(other?),
                     }
                 }
+                let going: Vec<u32> = found.iter().map(|(_, routine)| routine.id).collect();
+                found.iter().try_for_each(|(name, routine)| self.drop_routine(name, routine, *cascade, &going))?;
             }
             RoutineAction::CreateTrigger { table, trigger, function, columns } => {
                 self.create_trigger(table, trigger.clone(), function, columns, is_optional)?;
@@ -55,6 +57,10 @@ impl Change<'_> {
 
     fn overloads(&self, name: &QualifiedName) -> Result<Vec<Routine>> {
         self.bind(|binder| binder.routines(name))
+    }
+
+    pub(super) fn overload_with_id(&self, name: &QualifiedName, id: u32) -> Result<Option<Routine>> {
+        Ok(self.overloads(name)?.into_iter().find(|routine| routine.id == id))
     }
 
     /// The overload that a statement names.
@@ -81,25 +87,40 @@ impl Change<'_> {
         self.session().require_owner(routine.id, &name).map(|()| (name, routine))
     }
 
-    /// Adds, replaces or removes an overload.
-    fn put_routine(&mut self, name: &QualifiedName, id: u32, routine: Option<Routine>) -> Result<()> {
+    /// The overloads of a name after one is added, replaced or removed.
+    fn overloads_with(&self, name: &QualifiedName, id: u32, routine: Option<Routine>) -> Result<Vec<Routine>> {
         let mut all: Vec<_> = self.overloads(name)?.into_iter().filter(|other| other.id != id).chain(routine).collect();
         all.sort_by_key(|routine| routine.id);
+        Ok(all)
+    }
+
+    /// Replaces an overload by one that fits the same calls, or removes it.
+    pub(super) fn put_routine(&mut self, name: &QualifiedName, id: u32, routine: Option<Routine>) -> Result<()> {
+        let all = self.overloads_with(name, id, routine)?;
         if all.is_empty() { remove(self.txn, name) } else { put(self.txn, name, Object::Routines(all)) }
+    }
+
+    /// Adds or replaces an overload, which must not take over the calls in stored texts.
+    fn add_routine(&mut self, name: &QualifiedName, routine: &Routine) -> Result<()> {
+        let fits_same_calls =
+            self.overload_with_id(name, routine.id)?.is_some_and(|old| old.parameters == routine.parameters);
+        let all = self.overloads_with(name, routine.id, Some(routine.clone()))?;
+        if fits_same_calls || all.len() == 1 && !self.has_built_in_namesake(name) {
+            return put(self.txn, name, Object::Routines(all));
+        }
+        self.put_namesake(name, Object::Routines(all), Some(Object::Routines(vec![routine.clone()])))
     }
 
     fn create_routine(&mut self, create: &CreateRoutine, is_procedure: bool, replaces: bool) -> Result<()> {
         let name = QualifiedName::of_routine(&self.session().place(&create.name)?.schema, &create.name.name);
         let mut routine = self.definition(create, is_procedure)?;
         let overloads = self.overloads(&name)?;
-        routine.id = match overloads.iter().find(|old| old.signature().eq(routine.signature())) {
+        let old = overloads.iter().find(|old| old.signature().eq(routine.signature()));
+        routine.id = match old {
             None => self.new_id()?,
             Some(old) if replaces => {
                 self.session().require_owner(old.id, &name)?;
                 check_replacement(old, &routine)?;
-                if old.attributes.volatility == Volatility::Immutable && old.body != routine.body {
-                    self.warn_of_outdated_indexes(old)?;
-                }
                 old.id
             }
             Some(_) => {
@@ -109,15 +130,27 @@ impl Change<'_> {
                 );
             }
         };
-        // It is stored first, because its body may call it.
-        self.put_routine(&name, routine.id, Some(routine.clone()))?;
-        if !overloads.is_empty() && overloads.iter().all(|old| old.id != routine.id) {
-            self.check_new_overload(&name, &routine)?;
-            self.check_indexed_calls(&routine)?;
+        if create.is_return {
+            routine = match self.bind_body(&name, routine.clone()) {
+                // Unlike in PostgreSQL, it can call itself from the start.
+                Err(failure) if failure.is(SqlState::UNDEFINED_FUNCTION) => {
+                    self.add_routine(&name, &routine)?;
+                    self.bind_body(&name, routine)?
+                }
+                bound => bound?,
+            };
         }
+        if let Some(old) =
+            old.filter(|old| old.attributes.volatility == Volatility::Immutable && old.body != routine.body)
+        {
+            self.warn_of_outdated_indexes(old)?;
+        }
+        // It is stored before its body is checked, because that may call it.
+        self.add_routine(&name, &routine)?;
+        let routine = self.overload_with_id(&name, routine.id)?.expect("it was just stored");
         self.bind(|binder| binder.check_defaults(&routine))?;
         let checks = Value::from(self.environment.variables().text("check_function_bodies"));
-        if checks.cast(DataType::Boolean) == Ok(false.into()) {
+        if checks.cast(DataType::Boolean) == Ok(false.into()) && !create.is_return {
             return Ok(());
         }
         self.bind(|binder| binder.called(&name, routine, None))?.check(self.txn, self.environment)
@@ -146,7 +179,8 @@ impl Change<'_> {
         };
         let CreateRoutine { returns_set, language, .. } = *create;
         let (body, attributes) = (create.body.clone(), self.attributes(Attributes::default(), &create.attributes)?);
-        let routine = Routine { id: 0, parameters, returns, returns_set, language, body, dialect, attributes };
+        let binding = Binding::AtCall;
+        let routine = Routine { id: 0, parameters, returns, returns_set, language, body, dialect, attributes, binding };
         check_parameters(&routine).map(|()| routine)
     }
 
@@ -167,53 +201,61 @@ impl Change<'_> {
         Ok(attributes)
     }
 
-    /// Lets the types and defaults of a routine follow renamed objects.
-    pub(super) fn rename_in_routine(&self, routine: &mut Routine, rename: Rename<'_>) -> Result<()> {
-        let (catalog, nothing) = (self.catalog(), Table::new("", routine.dialect));
-        for text in routine.parameters.iter_mut().flat_map(|parameter| &mut parameter.default) {
-            *text = self.binder(&catalog).with_dialect(routine.dialect).rename_in(
-                text,
-                Text::Expression(&nothing),
-                rename,
-            )?;
-        }
-        for name in routine.types_mut().filter_map(Declared::name_mut) {
-            if let Some(new) = rename(name) {
-                *name = new;
-            }
-        }
-        Ok(())
-    }
-
     /// Drops all overloads, with all that depends on them.
     pub(super) fn drop_overloads(&mut self, name: &QualifiedName) -> Result<()> {
-        self.overloads(name)?.iter().try_for_each(|routine| self.drop_routine(name, routine, true))
+        self.overloads(name)?.iter().try_for_each(|routine| self.drop_routine(name, routine, true, &[]))
     }
 
-    /// Drops the routines whose signatures have an object as a type; without `cascade`, fails if there are any.
-    pub(super) fn drop_routines_of_type(&mut self, object: &QualifiedName, cascade: bool) -> Result<()> {
-        let (enumeration, referent) = match self.object(object)? {
-            Some(Object::Enum(id)) => (Some(DataType::Enum(id)), Referent::Id(id)),
-            _ => (None, Referent::Name(object.clone())),
-        };
+    /// Drops the routines that have an object as a type, or name it in RETURN; without `cascade`, fails if there are any.
+    pub(super) fn drop_routines_using(&mut self, object: &QualifiedName, cascade: bool) -> Result<()> {
+        let mut referrers = self.catalog().referrers(&Referent::Name(object.clone()), Read::Schema)?;
+        let mut enumeration = None;
+        if let Some(Object::Enum(id)) = self.object(object)? {
+            referrers.extend(self.catalog().referrers(&Referent::Id(id), Read::Schema)?);
+            enumeration = Some(DataType::Enum(id));
+        }
         let is_it = |declared: &mut Declared| match declared {
             Declared::Plain(datatype) => Some(datatype.element()) == enumeration,
             other => other.name_mut().is_some_and(|name| name == object),
         };
-        for (name, found) in self.catalog().referrers(&referent, Read::Schema)? {
+        for (name, found) in referrers {
             let Object::Routines(mut all) = found else { continue };
-            all.retain_mut(|routine| routine.types_mut().any(is_it));
+            all.retain_mut(|routine| routine.binding.names(object) || routine.types_mut().any(is_it));
             if !cascade && !all.is_empty() {
                 return Err(dependent(format!("the routine {name:?} depends on {object:?}")).into());
             }
-            all.iter().try_for_each(|routine| self.drop_routine(&name, routine, true))?;
+            all.iter().try_for_each(|routine| self.drop_routine(&name, routine, true, &[]))?;
         }
         Ok(())
     }
 
-    fn drop_routine(&mut self, name: &QualifiedName, routine: &Routine, cascade: bool) -> Result<()> {
+    /// Drops a routine, unless it has gone with another object. The routines in `going` are dropped anyway, so they may call it.
+    pub(super) fn drop_routine(
+        &mut self,
+        name: &QualifiedName,
+        routine: &Routine,
+        cascade: bool,
+        going: &[u32],
+    ) -> Result<()> {
         let is_in_use =
             |user: &QualifiedName| Err(dependent(format!("{user:?} depends on the routine {name:?}")).into());
+        let going = [going, &[routine.id]].concat();
+        let objects = self.catalog().objects(Read::Schema)?;
+        for (user, overloads) in objects.into_iter().filter(|(user, _)| user.is_routine()) {
+            for id in
+                self.callers_among(&user, overloads, name, routine.id)?.into_iter().filter(|id| !going.contains(id))
+            {
+                if !cascade {
+                    return is_in_use(&user);
+                }
+                if let Some(caller) = self.overload_with_id(&user, id)? {
+                    self.drop_routine(&user, &caller, true, &going)?;
+                }
+            }
+        }
+        if self.overload_with_id(name, routine.id)?.is_none() {
+            return Ok(());
+        }
         let mut views = Vec::new();
         for (user, object) in self.catalog().objects(Read::Schema)? {
             if let Some(view) = View::of(&object)
@@ -240,7 +282,7 @@ impl Change<'_> {
     pub(super) fn calls(&self, text: &str, kind: Text<'_>, dialect: Dialect, routine: &Routine) -> Result<bool> {
         let catalog = self.catalog();
         let binder = self.binder(&catalog).with_dialect(dialect);
-        binder.rename_in(text, kind, &|_| None)?;
+        binder.examine(text, kind)?;
         Ok(binder.uses.routines.take().contains(&routine.id))
     }
 

@@ -181,6 +181,7 @@ impl Change<'_> {
     pub(super) fn drop_owned(&mut self, table: &Table, column: Option<usize>, cascade: bool) -> Result<()> {
         let owned = self.catalog().owned(table, column)?;
         for sequence in owned {
+            self.drop_routines_using(&sequence.name, cascade)?;
             for user in
                 self.users(&Object::Sequence(sequence.clone()))?.iter().filter(|user| **user != table.qualified_name())
             {

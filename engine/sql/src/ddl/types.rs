@@ -88,6 +88,9 @@ impl Change<'_> {
             (Defined::Enum(labels), _) => {
                 self.must_be_new(name)?;
                 let mut new = Enumeration { id: self.new_id()?, name: name.resolved(), labels: Vec::new() };
+                if self.has_built_in_namesake(&new.name) {
+                    self.put_namesake(&new.name, Object::Enum(new.id), None)?;
+                }
                 labels.iter().enumerate().try_for_each(|(position, label)| add_label(&mut new, label, position))?;
                 new.put(self.txn)
             }
@@ -118,7 +121,12 @@ impl Change<'_> {
             Table { id: self.new_id()?, ..Table::new(&name.resolved().encode(), self.environment.dialect()) };
         self.add_column(&mut domain, column)?;
         constraints.iter().try_for_each(|definition| self.constrain(&mut domain, definition.clone()))?;
-        put(self.txn, &name.resolved(), Object::Domain(domain))
+        let (name, domain) = (&name.resolved(), Object::Domain(domain));
+        if self.has_built_in_namesake(name) {
+            self.put_namesake(name, domain.clone(), Some(domain))
+        } else {
+            put(self.txn, name, domain)
+        }
     }
 
     fn constrain(&mut self, domain: &mut Table, mut definition: ast::ConstraintDef) -> Result<()> {
@@ -213,7 +221,7 @@ impl Change<'_> {
                 &ast::Drop { what: ObjectKind::Domain, ..drop.clone() },
             )?;
         }
-        self.drop_routines_of_type(&name.resolved(), drop.cascade)?;
+        self.drop_routines_using(&name.resolved(), drop.cascade)?;
         for user in self.users(&object)? {
             if !drop.cascade {
                 return Err(dependent(format!("table {user:?} depends on {:?}", name.resolved())).into());

@@ -93,6 +93,7 @@ pub(super) static FUNCTIONS: &[Scalar] = lookups! {
     };
     "pg_get_triggerdef"[INTEGER][INTEGER, BOOLEAN] -> Text = triggers::definition(reader, args.oid(), args.is_pretty())?;
     "pg_get_functiondef"[INTEGER] -> Text = routines::definition(reader, args.oid())?;
+    "pg_get_function_sqlbody"[INTEGER] -> Text = routines::sql_body(reader, args.oid())?;
     "pg_get_function_arguments"[INTEGER] -> Text, total = routines::arguments(reader, args.oid(), true)?;
     "pg_get_function_identity_arguments"[INTEGER] -> Text = routines::arguments(reader, args.oid(), false)?;
     "pg_get_function_result"[INTEGER] -> Text, total = routines::result(&reader, args.oid());

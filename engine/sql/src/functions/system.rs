@@ -37,7 +37,6 @@ pub(super) static FUNCTIONS: &[Scalar] = &[
     // Features that Orrery lacks.
     Scalar::new("shobj_description", &[INTEGER, TEXT], DataType::Text, none).stable(),
     Scalar::new("pg_size_pretty", &[Argument::FLOAT], DataType::Text, size),
-    Scalar::new("pg_get_function_sqlbody", &[INTEGER], DataType::Text, none).stable(),
     Scalar::new("pg_get_partition_constraintdef", &[INTEGER], DataType::Text, none).stable(),
     Scalar::new("pg_get_partkeydef", &[INTEGER], DataType::Text, none).stable(),
     Scalar::new("pg_get_ruledef", &[INTEGER, BOOLEAN], DataType::Text, none).stable(),

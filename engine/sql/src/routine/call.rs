@@ -5,7 +5,7 @@ use super::{Programs, Result};
 use crate::error::{Error, Failure, SqlState, fail};
 use crate::functions::environment::Environment;
 use crate::functions::routine::{Called, Firing, Interpreter, Run, Site, Stack, Task, Variable};
-use crate::schema::{Declared, Language, Routine, Row, Type};
+use crate::schema::{Language, Routine, Row, Type};
 use crate::settings::Variables;
 use crate::syntax::ast::program::{Body, Sql};
 use crate::syntax::ast::{Node, Setting};
@@ -154,10 +154,9 @@ impl Called {
     }
 
     fn check_body(&self, frame: &mut Frame<'_>) -> Result<()> {
-        let is_generic = self.routine.signature().any(|of| matches!(of, Declared::AnyElement | Declared::AnyArray));
         frame.count_parsing(&self.routine.body)?;
         match parse_body(&self.routine.body, self.routine.language, true)?.body {
-            Body::Sql(statements) if !is_generic => self.check_sql(&statements, frame),
+            Body::Sql(statements) if !self.routine.is_generic() => self.check_sql(&statements, frame),
             _ => Ok(()),
         }
     }

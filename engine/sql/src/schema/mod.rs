@@ -30,7 +30,7 @@ pub(crate) use modifiers::Modifiers;
 pub(crate) use placement::Placement;
 pub(crate) use policy::{Policy, PolicyCommand, RowSecurity};
 pub(crate) use privilege::Privilege;
-pub(crate) use routine::{Attributes, Declared, Language, Parameter, ParameterMode, Routine};
+pub(crate) use routine::{Attributes, Binding, Declared, Language, Parameter, ParameterMode, Routine};
 pub(crate) use rule::Rule;
 pub(crate) use shape::{Shape, Type};
 pub use trigger::{Event, Trigger};

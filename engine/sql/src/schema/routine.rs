@@ -17,6 +17,34 @@ pub struct Routine {
     pub body: String,
     pub dialect: Dialect,
     pub attributes: Attributes,
+    /// The catalog stores it with the body.
+    #[serde(skip)]
+    pub binding: Binding,
+}
+
+/// When the names in a body are looked up. The variants are stored by position.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum Binding {
+    /// Revision dc04cf0 and earlier ones have stored `RETURN x` like the string `SELECT x`. A body that may be either uses the
+    /// search path of each call, as it always has. But no temporary table and no new overload takes the place of its objects.
+    Unrecorded,
+    /// The body is a string.
+    #[default]
+    AtCall,
+    /// `RETURN expression`, with the tables, views, types and sequences that it names. Each has the number of columns that it
+    /// had then.
+    AtCreation(Vec<(QualifiedName, usize)>),
+}
+
+impl Binding {
+    /// The objects that the body depends on, besides routines.
+    pub fn objects(&self) -> &[(QualifiedName, usize)] {
+        if let Self::AtCreation(objects) = self { objects } else { &[] }
+    }
+
+    pub fn names(&self, object: &QualifiedName) -> bool {
+        self.objects().iter().any(|(name, _)| name == object)
+    }
 }
 
 /// What ALTER FUNCTION can change.
@@ -89,6 +117,11 @@ impl Routine {
     /// The types that tell it from other overloads.
     pub fn signature(&self) -> impl Iterator<Item = &Declared> {
         self.parameters.iter().filter(|parameter| parameter.mode.is_input()).map(|parameter| &parameter.datatype)
+    }
+
+    /// Whether the types of its parameters depend on the call.
+    pub fn is_generic(&self) -> bool {
+        self.signature().any(|of| matches!(of, Declared::AnyElement | Declared::AnyArray))
     }
 
     /// The parameters that a call has arguments for. For a procedure, these are all.

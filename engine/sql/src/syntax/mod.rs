@@ -103,6 +103,16 @@ pub(crate) fn parse_query(text: &str) -> Result<Query> {
     Ok(Query { is_of_first_edition: Edition::of(text) == Edition::First, ..query })
 }
 
+/// Whether a body is spelled exactly as that of `RETURN expression` is stored.
+pub(crate) fn may_be_return(body: &str) -> Result<bool> {
+    let Some(text) = edition::unmarked(body).strip_prefix("SELECT ") else { return Ok(false) };
+    match stored(text, Origin::Routine, |parser| parser.spelled(grammar::expression::expression)) {
+        Ok((_, spelled)) => Ok(spelled == text),
+        Err(error) if error.is_interruption() => Err(error),
+        Err(_) => Ok(false),
+    }
+}
+
 /// Parses a whole stored text. Its length was checked when it was stored, perhaps by a session with higher limits.
 fn stored<T>(text: &str, origin: Origin, whole: fn(&mut Parser<'_>) -> Result<T>) -> Result<T> {
     let mut parser = Parser::new(text, Limits { length: usize::MAX, depth: MAX_DEPTH })?;

@@ -13,7 +13,8 @@ use super::{
     oid, policies, routines, triggers, types,
 };
 use crate::catalog::View;
-use crate::schema::{Routine, Table};
+use crate::names::QualifiedName;
+use crate::schema::{Binding, Routine, Table};
 
 /// The OID of a system table, that of an object in it, and the number of a column or 0.
 type Address = (i64, i64, i64);
@@ -88,7 +89,7 @@ impl Graph<'_> {
             Kind::Schema => return Ok(()),
             Kind::Extension(within) => schema = within,
             Kind::Table(table) => self.table(table)?,
-            Kind::Routine(routine) => self.routine(own, routine)?,
+            Kind::Routine(routine) => self.routine(own, &item.name, routine)?,
             Kind::Domain(domain) => {
                 self.on_type(own, types::of(listing, &domain.columns[0]).0.oid);
                 domain.columns[0].default.iter().try_for_each(|text| self.on_text(own, None, text))?;
@@ -174,7 +175,11 @@ impl Graph<'_> {
         Ok(())
     }
 
-    fn routine(&mut self, own: Address, routine: &Routine) -> Result<()> {
+    fn routine(&mut self, own: Address, name: &QualifiedName, routine: &Routine) -> Result<()> {
+        if let Binding::AtCreation(_) = routine.binding {
+            self.on_mentioned(own, &self.reader.describe_body(name, routine)?);
+            self.edges.remove(&(own, own, NORMAL));
+        }
         for declared in routine.parameters.iter().map(|parameter| &parameter.datatype).chain(&routine.returns) {
             self.on_type(own, routines::type_oid(&self.reader, declared));
         }

@@ -60,7 +60,7 @@ pub(crate) use texts::{Described, Text, TextBinder};
 
 pub use listing::Listing;
 pub use tables::SystemTable;
-pub(crate) use types::{type_in_catalog, type_in_sql};
+pub(crate) use types::{is_built_in_type, type_in_catalog, type_in_sql};
 
 type Result<T> = std::result::Result<T, Failure>;
 

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::names;
 use crate::names::quote;
-use crate::schema::{Declared, Language, Parameter, ParameterMode, Routine};
+use crate::schema::{Binding, Declared, Language, Parameter, ParameterMode, Routine};
 use crate::syntax::edition::unmarked;
 use crate::types::Volatility;
 
@@ -123,6 +123,7 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
     let variadic = all().find(|each| each.mode == ParameterMode::Variadic);
     let defaults: Vec<&str> = all().filter_map(|each| each.default.as_deref()).map(unmarked).collect();
     let settings = attributes.settings.iter().map(|(name, value)| format!("{name}={value}"));
+    let is_return = matches!(routine.binding, Binding::AtCreation(_));
     let of_procedure = if routine.outputs().next().is_some() { types::RECORD } else { VOID };
     row! {
         oid: item.oid, proname: item.bare(), pronamespace: listing.namespace(item.schema()), proowner: listing.owner(item),
@@ -135,7 +136,8 @@ fn row(listing: &Listing, item: &Item, routine: &Routine) -> Known {
         proallargtypes: has_modes.then(|| array(all().map(|each| of(&each.datatype)))),
         proargmodes: has_modes.then(|| array(all().map(|each| mode(each).0))),
         proargnames: all().any(|each| !each.name.is_empty()).then(|| array(all().map(|each| &*each.name))),
-        proargdefaults: (!defaults.is_empty()).then(|| defaults.join(", ")), prosrc: unmarked(&routine.body),
+        proargdefaults: (!defaults.is_empty()).then(|| defaults.join(", ")),
+        prosrc: when(!is_return, unmarked(&routine.body)), prosqlbody: is_return.then_some(&*routine.body),
         proconfig: (!attributes.settings.is_empty()).then(|| array(settings)), proacl: listing.acl(item),
     }
 }
@@ -176,6 +178,12 @@ pub(crate) fn result(listing: &Listing, oid: i64) -> Option<String> {
     Some(format!("{}{of}", when(routine.returns_set, "SETOF ")))
 }
 
+/// `pg_get_function_sqlbody`.
+pub(crate) fn sql_body(reader: Reader<'_>, oid: i64) -> Result<Option<String>> {
+    let found = reader.item(oid).and_then(|item| Some((item, item.routine()?)));
+    found.map_or(Ok(None), |(item, routine)| reader.body(&item.name, routine))
+}
+
 /// `pg_get_functiondef`.
 pub(crate) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>> {
     let Some((item, routine)) = reader.item(oid).and_then(|item| Some((item, item.routine()?))) else {
@@ -193,11 +201,14 @@ pub(crate) fn definition(reader: Reader<'_>, oid: i64) -> Result<Option<String>>
         let value = if name == "search_path" { with_commas(schemas) } else { quote::text(value) };
         lines.push(format!(" SET {name} TO {value}"));
     }
+    lines.retain(|line| !line.is_empty());
+    if let Some(body) = reader.body(&item.name, routine)? {
+        return Ok(Some(format!("{}\n{body}\n", lines.join("\n"))));
+    }
     let mut mark = format!("${}", kind.to_ascii_lowercase());
     let longest =
         routine.body.split(&mark).skip(1).map(|rest| rest.bytes().take_while(|c| *c == b'x').count() + 1).max();
     mark += &"x".repeat(longest.unwrap_or(0));
     lines.push(format!("AS {mark}${}{mark}$\n", unmarked(&routine.body)));
-    lines.retain(|line| !line.is_empty());
     Ok(Some(lines.join("\n")))
 }

@@ -11,7 +11,7 @@ use super::{Item, Listing, Reader, Result, extensions, types, when, with_commas}
 use crate::catalog::{Catalog, Mention, View};
 use crate::error::no_session;
 use crate::names::{QualifiedName, name_parts, quote};
-use crate::schema::{Column, Table};
+use crate::schema::{Binding, Column, Routine, Table};
 use crate::syntax::edition::unmarked;
 use crate::types::{DataType, Dialect, Value};
 
@@ -25,6 +25,8 @@ pub(crate) enum Text<'t> {
     Expression(&'t Table),
     /// With the shapes of its view.
     Query(&'t [(QualifiedName, usize)]),
+    /// Of a routine with this name.
+    Body(&'t QualifiedName, &'t Routine),
 }
 
 /// What binding tells of a stored text. With an error, it has only the mentions before that.
@@ -56,8 +58,6 @@ impl Reader<'_> {
     fn bind(self, catalog: &Catalog<'_>, text: &str, kind: Text<'_>, dialect: Dialect) -> Result<Described> {
         let binder = self.binder.as_ref().ok_or_else(no_session)?;
         let mut described = binder.describe(catalog, text, kind, dialect, self.depth.load(Ordering::Relaxed))?;
-        described.mentions.extend(references(text));
-        described.mentions.sort_by_key(|mention| mention.position);
         described.mentions.retain(|mention| self.named(&mention.name).is_some());
         Ok(described)
     }
@@ -107,22 +107,44 @@ impl Reader<'_> {
         let Described { mentions, columns, .. } = self.describe_view(view)?;
         // Later columns of its tables can widen a `*`, or make a name ambiguous.
         let today = self.bind(&self.catalog()?, &view.query, Text::Query(&[]), view.dialect)?;
-        let query = self.renamed(&view.query, &mentions, |mention| {
-            // A common table could hide a bare name.
-            let name = if view.query.contains("WITH ") { mention.name.to_sql() } else { self.shown(&mention.name) };
-            match self.named(&mention.name).and_then(|item| earlier_columns(view, item)) {
-                Some(earlier) if today.columns.len() != columns.len() => {
-                    let alias = format!(" AS {}", quote::name(&mention.name.name));
-                    format!("(SELECT {earlier} FROM {name}){}", when(mention.is_alias, &alias))
-                }
-                _ => name,
-            }
-        });
+        let query = self.with_shapes(&view.query, &mentions, &view.shapes, today.columns.len() != columns.len());
         if columns.iter().zip(&view.columns).all(|(column, name)| column.name == *name) {
             return Ok(query);
         }
         let all = with_commas(view.columns.iter().map(|name| quote::name(name)));
         Ok(format!("SELECT {all} FROM ({query}) AS {} ({all})", quote::name(&view.name.name)))
+    }
+
+    pub fn describe_body(self, name: &QualifiedName, routine: &Routine) -> Result<Described> {
+        self.bind(&self.catalog()?, &routine.body, Text::Body(name, routine), routine.dialect)
+    }
+
+    /// `RETURN expression` with the same meaning today; `None` if the body is a string.
+    pub fn body(self, name: &QualifiedName, routine: &Routine) -> Result<Option<String>> {
+        let Binding::AtCreation(shapes) = &routine.binding else { return Ok(None) };
+        let query = self.with_shapes(&routine.body, &self.describe_body(name, routine)?.mentions, shapes, true);
+        Ok(Some(query.replacen("SELECT", "RETURN", 1)))
+    }
+
+    /// A query with the names that the session needs. `hides_added` replaces a table that has gained columns by a subquery.
+    fn with_shapes(
+        self,
+        query: &str,
+        mentions: &[Mention],
+        shapes: &[(QualifiedName, usize)],
+        hides_added: bool,
+    ) -> String {
+        self.renamed(query, mentions, |mention| {
+            // A common table could hide a bare name.
+            let name = if query.contains("WITH ") { mention.name.to_sql() } else { self.shown(&mention.name) };
+            match self.named(&mention.name).and_then(|item| earlier_columns(shapes, item)) {
+                Some(earlier) if hides_added => {
+                    let alias = format!(" AS {}", quote::name(&mention.name.name));
+                    format!("(SELECT {earlier} FROM {name}){}", when(mention.is_alias, &alias))
+                }
+                _ => name,
+            }
+        })
     }
 
     /// An expression, or several with commas. `is_pretty` leaves the outer parentheses out.
@@ -165,20 +187,9 @@ impl Reader<'_> {
     }
 }
 
-/// Where a text has literals such as `'name'::regclass`. The binder does not resolve these.
-fn references(text: &str) -> Vec<Mention> {
-    let mention = |pieces: &[Piece<'_>]| {
-        let is_cast = pieces[1].text == ":" && pieces[3].text.eq_ignore_ascii_case("regclass");
-        let literal = pieces[0].text.strip_prefix('\'')?.strip_suffix('\'').filter(|_| is_cast)?;
-        let name = QualifiedName::from_sql(&literal.replace("''", "'"));
-        Some(Mention { position: pieces[0].position, name, is_string: true, is_alias: false })
-    };
-    pieces(text).windows(4).filter_map(mention).collect()
-}
-
-/// The columns that a table or view had when another view was created, if it has more now.
-fn earlier_columns(view: &View, item: &Item) -> Option<String> {
-    let (_, count) = view.shapes.iter().find(|(name, _)| *name == item.name)?;
+/// The columns that a table or view had when a text was stored, if it has more now.
+fn earlier_columns(shapes: &[(QualifiedName, usize)], item: &Item) -> Option<String> {
+    let (_, count) = shapes.iter().find(|(name, _)| *name == item.name)?;
     let all: Vec<Option<&String>> = match item.table() {
         Some(table) => table.columns.iter().map(|column| (!column.dropped).then_some(&column.name)).collect(),
         None => item.view.as_ref()?.columns.iter().map(Some).collect(),

@@ -196,6 +196,11 @@ pub fn named(name: &str) -> Option<&'static Type> {
     TYPES.iter().find(|of| of.name == name)
 }
 
+/// Whether a built-in type has this name, in SQL or in the catalog.
+pub(crate) fn is_built_in_type(name: &str) -> bool {
+    TYPES.iter().any(|of| of.sql == name || of.name == name)
+}
+
 /// The OID of a type, from its name in SQL or in the catalog.
 pub fn of_sql(listing: &Listing, text: &str) -> Option<i64> {
     let element = text.trim().trim_end_matches("[]");

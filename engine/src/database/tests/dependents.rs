@@ -104,12 +104,31 @@ fn the_sequence_of_a_new_column_belongs_to_the_owner_of_the_table() {
 }
 
 #[test]
-fn a_new_overload_cannot_take_over_an_index() {
+fn an_overload_is_refused_only_if_no_cast_keeps_a_stored_call() {
     let create = |of: &str| format!("CREATE FUNCTION f(x {of}) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 1'");
     check(&[
         (&create("bigint"), None),
         ("CREATE TABLE t (a int); CREATE INDEX ON t (f(a))", None),
-        (&create("int"), Some(SqlState::DEPENDENT_OBJECTS)),
-        (&create("text"), None),
+        (&create("int"), None),
+        (&create("bigint, y int DEFAULT 0"), Some(SqlState::DEPENDENT_OBJECTS)),
+        (&create("anyelement"), None),
+        ("CREATE VIEW v AS SELECT f(true)", None),
+        (&create("boolean"), Some(SqlState::DEPENDENT_OBJECTS)),
+    ]);
+}
+
+#[test]
+fn a_change_of_a_column_gives_no_view_another_meaning() {
+    let create = |of: &str| format!("CREATE FUNCTION f(x {of}) RETURNS int LANGUAGE sql AS 'SELECT 1'");
+    check(&[
+        ("CREATE TABLE t (a int, b int, c int); CREATE TABLE u (a int, d int)", None),
+        ("CREATE VIEW joined AS SELECT count(*) FROM t NATURAL JOIN u", None),
+        ("ALTER TABLE u RENAME a TO z", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE u RENAME d TO b", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE u DROP a", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("CREATE VIEW whole AS SELECT to_jsonb(t) FROM t", None),
+        ("ALTER TABLE t RENAME c TO t", Some(SqlState::DEPENDENT_OBJECTS)),
+        (&format!("{}; {}; CREATE VIEW called AS SELECT f(d) FROM u", create("int"), create("bigint")), None),
+        ("ALTER TABLE u ALTER d TYPE bigint", Some(SqlState::DEPENDENT_OBJECTS)),
     ]);
 }

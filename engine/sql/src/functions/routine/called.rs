@@ -7,7 +7,7 @@ use engine_mvcc::{Transaction, without_writes};
 use super::{Firing, Interpreter, Result, Run, Task};
 use crate::error::{Error, SqlState};
 use crate::functions::environment::Environment;
-use crate::schema::{Attributes, Language, Routine, Row, Shape, Type};
+use crate::schema::{Attributes, Binding, Language, Routine, Row, Shape, Type};
 use crate::types::{SmolStr, Value, Volatility};
 
 /// A routine in a plan, with its types resolved.
@@ -47,6 +47,7 @@ impl Called {
             body: body.into(),
             dialect: environment.dialect(),
             attributes: Attributes::default(),
+            binding: Binding::AtCall,
         });
         Self {
             definer: None,

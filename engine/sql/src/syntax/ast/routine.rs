@@ -57,6 +57,8 @@ pub(crate) struct CreateRoutine {
     pub returns_set: bool,
     pub language: Language,
     pub body: String,
+    /// Whether the body was written as `RETURN expression`.
+    pub is_return: bool,
     pub attributes: Vec<Attribute>,
 }
 

@@ -86,9 +86,9 @@ fn create(parser: &mut Parser<'_>) -> Result<CreateRoutine> {
         match parser.eat_any(&["LANGUAGE", "AS", "RETURN", "BEGIN ATOMIC", "WINDOW", "SUPPORT", "TRANSFORM"]) {
             Some("LANGUAGE") => language = Some(self::language(parser)?),
             Some("AS") if parser.at_nth(1, ",") => return Err(parser.unsupported("a routine from an object file")),
-            Some("AS") => body = Some(parser.string()?),
+            Some("AS") => body = Some((parser.string()?, false)),
             Some("RETURN") => {
-                body = Some(format!("SELECT {}", stored_expression(parser)?.1));
+                body = Some((format!("SELECT {}", stored_expression(parser)?.1), true));
                 language.get_or_insert(Language::Sql);
             }
             Some(other) => return Err(parser.unsupported(format!("{other} in the definition of a routine"))),
@@ -97,8 +97,8 @@ fn create(parser: &mut Parser<'_>) -> Result<CreateRoutine> {
         }
     }
     let missing = || Error::new(SqlState::INVALID_FUNCTION_DEFINITION, "a routine needs LANGUAGE and AS");
-    let (language, body) = language.zip(body).ok_or_else(missing)?;
-    Ok(CreateRoutine { name, parameters, returns, returns_set, language, body, attributes })
+    let (language, (body, is_return)) = language.zip(body).ok_or_else(missing)?;
+    Ok(CreateRoutine { name, parameters, returns, returns_set, language, body, is_return, attributes })
 }
 
 fn attributes(parser: &mut Parser<'_>) -> Result<Vec<Attribute>> {
