@@ -36,7 +36,7 @@ impl Binder<'_> {
 
     /// Whether a call may mean a routine of the user, though a built-in function has its name. The calls that the parser
     /// makes up have no position.
-    fn may_be_own(&self, call: &ast::Call) -> bool {
+    pub(super) fn may_be_own(&self, call: &ast::Call) -> bool {
         call.schema.is_none() && call.position.0.is_some() && self.catalog.is_of_session()
     }
 
@@ -95,7 +95,7 @@ impl Binder<'_> {
         Ok(Some(names::INFORMATION))
     }
 
-    fn spelled_routine(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
+    pub(super) fn spelled_routine(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<Typed>> {
         let typed = self.user_function(call, args)?;
         if typed.is_some() {
             self.spell(call.position, self.routine_name(call)?.to_sql());
@@ -108,6 +108,10 @@ pub(super) fn missing_plugin(call: &ast::Call) -> Error {
     let message = format!("the schema uses the function {}, and this program lacks its plugin", call.name);
     Error::new(SqlState::UNDEFINED_FUNCTION, message)
         .with_hint("run a program with that plugin on every node; the table orrery_plugins shows those of this one")
+}
+
+fn has_clauses(call: &ast::Call) -> bool {
+    call.star || call.distinct || !call.order_by.is_empty() || call.filter.is_some() || call.over.is_some()
 }
 
 fn is_added(function: &str) -> bool {
@@ -135,13 +139,27 @@ impl Scoped<'_, '_> {
         }
     }
 
+    /// Binds a call of an aggregate, unless a routine of the user with its name comes first.
+    #[inline(never)]
+    pub(super) fn aggregate_or_rival(&self, call: &ast::Call) -> Result<Typed> {
+        if !matches!(&*call.name, "min" | "max") {
+            self.binder.check_built_in_has_schema(call, &[])?;
+        }
+        if !has_clauses(call)
+            && self.binder.may_have_rival(call)
+            && self.binder.has_routine(&call.name)?
+            && let Some(typed) = self.binder.rival(call, &self.bind_all(&call.args)?)?
+        {
+            return Ok(typed);
+        }
+        self.aggregate(call)
+    }
+
     /// Binds the calls that are no scalar functions, unless the user has one with their name: `iif`, `isnan`, and the added
     /// aggregates. `None` leaves the call to the usual rules.
     #[inline(never)]
     pub(super) fn added_call(&self, call: &ast::Call) -> Result<Option<Typed>> {
-        let has_clauses =
-            call.star || call.distinct || !call.order_by.is_empty() || call.filter.is_some() || call.over.is_some();
-        if has_clauses || !matches!(&*call.name, "iif" | "isnan" | "total" | "group_concat") {
+        if has_clauses(call) || !matches!(&*call.name, "iif" | "isnan" | "total" | "group_concat") {
             return Ok(None);
         }
         let is_qualified = call.schema.as_deref().is_some_and(|schema| !names::is_system(schema));
@@ -158,6 +176,7 @@ impl Scoped<'_, '_> {
                 return Ok(own);
             }
         }
+        self.binder.check_built_in_has_schema(call, &[])?;
         match (&*call.name, &call.args[..]) {
             // As a CASE, only the chosen argument is evaluated.
             ("iif", [condition, then, otherwise]) => {

@@ -15,7 +15,7 @@ use crate::names::spelling::nearest;
 use crate::names::{TEMPORARY, is_system};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
-use crate::system::type_in_sql;
+use crate::system::{PROBE, type_in_sql};
 use crate::types::{DataType, Value};
 
 /// The functions of integers whose result is as wide as their arguments.
@@ -48,6 +48,12 @@ impl Scoped<'_, '_> {
         if let (ast::FIELD, [row, ast::Expr::Literal(Value::Text(field))]) = (name, &call.args[..]) {
             return self.field_of(row, field);
         }
+        if name == PROBE
+            && self.binder.catalog.takes_mentions()
+            && let Some(typed) = self.probe(&call.args)?
+        {
+            return Ok(typed);
+        }
         self.binder.check_schema(call)?;
         self.binder.choose_built_in(call.position, name);
         if let Some(typed) = self.added_call(call)? {
@@ -57,7 +63,7 @@ impl Scoped<'_, '_> {
             && !self.binder.functions.is_scalar(name)
             && !self.binder.hides_aggregate(call)?
         {
-            return self.aggregate(call);
+            return self.aggregate_or_rival(call);
         }
         let clauses = [
             (call.star, "*"),
@@ -136,6 +142,9 @@ impl Binder<'_> {
         if let Some(typed) = self.own_function(call, &args)? {
             return Ok(typed);
         }
+        if let Some(typed) = self.rival(call, &args)? {
+            return Ok(typed);
+        }
         // These read any sequence, because FROM has checked the privilege when it calls them.
         if matches!(&*call.name, "last value" | "is called") {
             self.catalog.require_superuser(&format!("the function {:?}", call.name))?;
@@ -150,6 +159,7 @@ impl Binder<'_> {
             let message = format!("there is no function {} with these names and types of parameters", call.name);
             return Err(Error::new(SqlState::UNDEFINED_FUNCTION, message).into());
         }
+        self.check_built_in_has_schema(call, &args)?;
         if call.is_variadic && self.functions.is_variadic(&call.name) {
             return self.user_function(call, &args)?.map_or_else(|| self.variadic_call(&call.name, args), Ok);
         }

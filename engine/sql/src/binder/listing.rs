@@ -98,7 +98,12 @@ impl Binder<'_> {
             }
             Ok(None)
         })?;
-        Ok(Described { mentions: examined.mentions, routines: binder.uses.routines.take(), ..described })
+        Ok(Described {
+            mentions: examined.mentions,
+            routines: binder.uses.routines.take(),
+            probed: binder.uses.probed.take(),
+            ..described
+        })
     }
 
     fn read_by(&self, text: &str, table: &Table) -> Result<Vec<usize>> {

@@ -1,9 +1,10 @@
 //! Binds calls of the routines that users have created.
 //!
-//! A built-in function that fits comes first, so other statements never look for routines. [`additions`](super::additions) has
-//! the exceptions. Among the overloads in all schemas of the search path, the one with the cheapest conversions wins.
+//! A built-in function that fits comes first, except as [`rivals`](super::rivals) and [`additions`](super::additions) say.
+//! Among the overloads in all schemas of the search path, the one with the cheapest conversions wins.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::call::built_in;
@@ -35,6 +36,8 @@ pub(crate) struct Uses {
     pub spellings: RefCell<Vec<super::additions::Spelling>>,
     /// What the calls have chosen, while the catalog takes mentions.
     pub choices: RefCell<super::Choices>,
+    /// The [probes](super::probe) that have found a type of an extension.
+    pub probed: RefCell<BTreeMap<usize, DataType>>,
     /// The columns that NATURAL joins compare.
     pub natural: RefCell<Vec<String>>,
 }
@@ -49,12 +52,12 @@ pub(crate) struct Invocation {
 }
 
 /// How the arguments of a call fit an overload.
-struct Fit {
+pub(super) struct Fit {
     cost: usize,
     /// The number of the parameter for each argument.
-    places: Vec<usize>,
+    pub places: Vec<usize>,
     /// For each argument, the declared type that it is converted to.
-    conversions: Vec<Option<DataType>>,
+    pub conversions: Vec<Option<DataType>>,
     /// The type of `anyelement`.
     element: Option<DataType>,
     /// The number of the VARIADIC parameter, if it gets its elements as arguments of their own.
@@ -178,7 +181,7 @@ impl Binder<'_> {
         Ok(Some(Invocation { called, args, outputs }))
     }
 
-    fn fit(&self, routine: &Routine, call: &ast::Call, args: &[Typed]) -> Result<Option<Fit>> {
+    pub(super) fn fit(&self, routine: &Routine, call: &ast::Call, args: &[Typed]) -> Result<Option<Fit>> {
         let parameters: Vec<_> = routine.arguments().collect();
         let variadic = parameters.iter().position(|parameter| parameter.mode == ParameterMode::Variadic);
         let variadic = variadic.filter(|_| !call.is_variadic);
@@ -222,7 +225,7 @@ impl Binder<'_> {
         Ok(is_complete.then_some(fit))
     }
 
-    fn cost(&self, arg: &Typed, to: DataType) -> Option<usize> {
+    pub(super) fn cost(&self, arg: &Typed, to: DataType) -> Option<usize> {
         // A value from a client has the widest type of its kind, like each number of Orrery's own dialect.
         let may_narrow = matches!(arg.expr, Expr::Parameter(_)) || !self.is_postgres();
         match (arg.argument(), to) {

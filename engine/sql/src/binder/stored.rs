@@ -66,6 +66,7 @@ impl Binder<'_> {
         self.uses.routines.borrow_mut().extend(inner.uses.routines.take());
         self.uses.spellings.borrow_mut().extend(inner.uses.spellings.take());
         self.uses.choices.borrow_mut().extend(inner.uses.choices.take());
+        self.uses.probed.borrow_mut().extend(inner.uses.probed.take());
         self.uses.natural.borrow_mut().extend(inner.uses.natural.take());
         Ok((bound?, locals.labelled.take()))
     }

@@ -70,6 +70,17 @@ impl Catalog<'_> {
         self.path().into_iter().filter(|schema| schema != TEMPORARY).collect()
     }
 
+    /// The schemas that the search path names before `pg_catalog`. Without a place for it, that comes first.
+    pub fn before_built_in(&self) -> Vec<String> {
+        // This saves splitting the usual paths.
+        if !self.variables.is_some_and(|variables| variables.lookup().search_path.contains(',')) {
+            return Vec::new();
+        }
+        let mut path = self.whole_path();
+        path.truncate(path.iter().position(|schema| schema == CATALOG).unwrap_or(0));
+        path
+    }
+
     /// The schemas of the search path that can have objects of users. `pg_temp` keeps its place.
     fn path(&self) -> Vec<String> {
         self.whole_path().into_iter().filter(|schema| !names::is_system(schema)).collect()

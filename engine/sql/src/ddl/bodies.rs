@@ -76,7 +76,9 @@ impl Change<'_> {
     ) -> Result<Vec<u32>> {
         let mut callers = Vec::new();
         self.for_each_text(user, &mut overloads, Bodies::Bound, &mut |text, site| {
-            if mentions(text, name) && self.examine_text(text, site)?.choices.values().any(|own| own.routine == Some(id)) {
+            if mentions(text, name)
+                && self.examine_text(text, site)?.choices.values().any(|own| own.routine == Some(id))
+            {
                 callers.push(site.owner);
             }
             Ok(())

@@ -19,6 +19,7 @@ mod keyword;
 mod lexer;
 mod message;
 pub(crate) mod normal;
+pub(crate) mod operations;
 pub(crate) mod parsed;
 mod parser;
 mod plpgsql;

@@ -40,6 +40,8 @@ pub struct Parser<'t> {
     pub(super) is_in_schema: bool,
     /// The exceptions from the regular spelling, each with its token, while a text for the schema is parsed.
     pub(super) notes: Option<Vec<(usize, Note)>>,
+    /// The operations so far, if somebody wants to know them.
+    pub(super) operations: Option<Vec<super::operations::Operation>>,
     /// How many parameters were written as `?`.
     pub(super) question_marks: usize,
     pub(super) has_numbered_parameter: bool,
@@ -89,6 +91,7 @@ impl<'t> Parser<'t> {
             is_in_column_default: false,
             is_in_schema: false,
             notes: None,
+            operations: None,
             question_marks: 0,
             has_numbered_parameter: false,
             locks_rows: false,

@@ -32,6 +32,13 @@ fn created<'l>(listing: &'l Listing, name: &str) -> Option<(&'l Item, &'l str)> 
     if let Kind::Extension(schema) = &item.kind { Some((item, schema)) } else { None }
 }
 
+/// Whether a dump writes a built-in function with the schema of an extension.
+pub(crate) fn is_of_extension(function: &str) -> bool {
+    // `pgcrypto` repeats the first one of PostgreSQL.
+    matches!(function, "gen_random_uuid" | "pg_stat_statements_reset")
+        || ALL.iter().any(|(.., members)| members.split_ascii_whitespace().any(|own| own == function))
+}
+
 /// The extension that has a member, if it is created, and its schema.
 pub(super) fn of<'l>(listing: &'l Listing, member: &str) -> Option<(&'l Item, &'l str)> {
     let (name, ..) = ALL.iter().find(|(.., members)| members.split_ascii_whitespace().any(|own| own == member))?;

@@ -35,6 +35,7 @@ pub(crate) mod locks;
 mod lookups;
 mod methods;
 mod natives;
+mod operators;
 mod part;
 mod policies;
 pub(crate) mod references;
@@ -58,9 +59,11 @@ pub(crate) use natives::{NativeScalar, Natives};
 use tables::Known;
 pub(crate) use texts::{Described, Text, TextBinder};
 
+pub(crate) use extensions::is_of_extension;
 pub use listing::Listing;
+pub(crate) use operators::{PROBE, Probed};
 pub use tables::SystemTable;
-pub(crate) use types::{is_built_in_type, type_in_catalog, type_in_sql};
+pub(crate) use types::{is_built_in_type, type_in_catalog, type_in_sql, type_named};
 
 type Result<T> = std::result::Result<T, Failure>;
 

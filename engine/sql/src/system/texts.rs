@@ -4,6 +4,7 @@
 //! also get PostgreSQL's spelling and outer parentheses, because tools match them with patterns. Unlike PostgreSQL, this
 //! adds no inner parentheses and no implicit casts.
 
+use std::collections::BTreeMap;
 use std::panic::RefUnwindSafe;
 use std::sync::atomic::Ordering;
 
@@ -39,6 +40,8 @@ pub(crate) struct Described {
     pub reads: Vec<usize>,
     /// The columns that a query returns.
     pub columns: Vec<Column>,
+    /// The [probes](super::PROBE) that have found a type of an extension.
+    pub probed: BTreeMap<usize, DataType>,
 }
 
 /// Binds stored texts. The binder reads system tables, so it is in a higher layer, and hands this to each [`Listing`].
@@ -55,7 +58,7 @@ pub(crate) trait TextBinder: Send + Sync + RefUnwindSafe {
 }
 
 impl Reader<'_> {
-    fn bind(self, catalog: &Catalog<'_>, text: &str, kind: Text<'_>, dialect: Dialect) -> Result<Described> {
+    pub(super) fn bind(self, catalog: &Catalog<'_>, text: &str, kind: Text<'_>, dialect: Dialect) -> Result<Described> {
         let binder = self.binder.as_ref().ok_or_else(no_session)?;
         let mut described = binder.describe(catalog, text, kind, dialect, self.depth.load(Ordering::Relaxed))?;
         described.mentions.retain(|mention| self.named(&mention.name).is_some());
@@ -63,7 +66,7 @@ impl Reader<'_> {
     }
 
     /// It searches `public` only, like a stored text.
-    fn catalog(&self) -> Result<Catalog<'_>> {
+    pub(super) fn catalog(&self) -> Result<Catalog<'_>> {
         Ok(self.caller.public_catalog()?)
     }
 
@@ -104,6 +107,8 @@ impl Reader<'_> {
 
     /// A query that defines the same view today.
     pub fn query(self, view: &View) -> Result<String> {
+        let query = self.with_operators(&view.query, Text::Query(&view.shapes), view.dialect)?;
+        let view = &View { query, ..view.clone() };
         let Described { mentions, columns, .. } = self.describe_view(view)?;
         // Later columns of its tables can widen a `*`, or make a name ambiguous.
         let today = self.bind(&self.catalog()?, &view.query, Text::Query(&[]), view.dialect)?;
@@ -122,6 +127,8 @@ impl Reader<'_> {
     /// `RETURN expression` with the same meaning today; `None` if the body is a string.
     pub fn body(self, name: &QualifiedName, routine: &Routine) -> Result<Option<String>> {
         let Binding::AtCreation(shapes) = &routine.binding else { return Ok(None) };
+        let body = self.with_operators(&routine.body, Text::Body(name, routine), routine.dialect)?;
+        let routine = &Routine { body, ..routine.clone() };
         let query = self.with_shapes(&routine.body, &self.describe_body(name, routine)?.mentions, shapes, true);
         Ok(Some(query.replacen("SELECT", "RETURN", 1)))
     }
@@ -151,6 +158,9 @@ impl Reader<'_> {
     pub fn expression(self, table: Option<&Table>, text: &str, is_pretty: bool) -> Result<String> {
         let one = |pieces: &[Piece<'_>]| {
             let text: String = pieces.iter().map(|piece| piece.text).collect();
+            let empty = Table::new("", Dialect::Postgres);
+            let of = table.unwrap_or(&empty);
+            let text = self.with_operators(text.trim(), Text::Expression(of), of.dialect)?;
             let text = self.renamed(&text, &self.uses(table, &text)?.mentions, |mention| self.shown(&mention.name));
             Ok(if self.is_postgres { spelled(text.trim(), is_pretty) } else { text.trim().into() })
         };

@@ -196,6 +196,11 @@ pub fn named(name: &str) -> Option<&'static Type> {
     TYPES.iter().find(|of| of.name == name)
 }
 
+/// The built-in type with a name in the catalog.
+pub(crate) fn type_named(name: &str) -> Option<DataType> {
+    DataType::of_oid(named(name)?.oid as u32)
+}
+
 /// Whether a built-in type has this name, in SQL or in the catalog.
 pub(crate) fn is_built_in_type(name: &str) -> bool {
     TYPES.iter().any(|of| of.sql == name || of.name == name)

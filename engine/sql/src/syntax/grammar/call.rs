@@ -131,9 +131,14 @@ pub(super) fn special(parser: &mut Parser<'_>, keyword: Keyword) -> Result<Optio
         Keyword::Trim => |parser| trim(parser).map(Operand::Plain),
         _ => return Ok(None),
     };
-    parser.advance();
+    let position = parser.advance().position();
     parser.glue();
-    parser.parenthesized(inside).map(Some)
+    let mut operand = parser.parenthesized(inside)?;
+    // In PostgreSQL it is a function like any other, so a routine of the user competes with it.
+    if let (Keyword::Substr, Operand::Plain(Expr::Call(call))) = (keyword, &mut operand) {
+        call.position.0 = position;
+    }
+    Ok(Some(operand))
 }
 
 /// `CAST(value AS type)`

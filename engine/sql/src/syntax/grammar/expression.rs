@@ -84,11 +84,12 @@ pub(super) fn operand(parser: &mut Parser<'_>, limit: Precedence) -> Result<Oper
 fn climb(parser: &mut Parser<'_>, start: usize, mut left: Operand, limit: Precedence) -> Result<Operand> {
     let first_operator = parser.mark();
     while let Some(own) = precedence(parser, 0).filter(|own| *own > limit) {
-        let (position, symbol) = (parser.peek().position(), parser.peek().text);
+        let (position, symbol, operator) = (parser.peek().position(), parser.peek().text, parser.mark());
         if own == Precedence::Other && symbol == "^@" && parser.mark() > first_operator {
             store_in_parentheses(parser, start)?;
         }
         left = infix(parser, left, own).map_err(|error| error.at(position))?;
+        parser.note_operation(start, operator);
         parser.deepen(1)?;
         if own == Precedence::Other
             && MATCHES.contains(&symbol)
