@@ -48,7 +48,8 @@ impl Catalog<'_> {
             return Ok(None);
         }
         let groups = self.groups(user, true)?;
-        if !security.is_forced && groups.contains(&self.properties(table.id)?.owner) {
+        let is_in_key_action = self.variables.is_some_and(|variables| variables.lookup().is_in_key_action);
+        if (!security.is_forced || is_in_key_action) && groups.contains(&self.properties(table.id)?.owner) {
             return Ok(None);
         }
         let is_meant = |policy: &&Policy| policy.roles.as_ref().is_none_or(|roles| !roles.is_disjoint(&groups));

@@ -253,7 +253,8 @@ fn check_settable(column: &Column, key: &ForeignKey) -> Result<()> {
 /// Lets the statement act as the owner of a table, and binds the table's constraints for a cascading change.
 fn target_of(table: &Arc<Table>, writing: &mut Writing<'_>) -> Result<Target> {
     let owner = Catalog::new(&*writing.txn).properties(table.id)?.owner;
-    writing.owner = Some(Box::new(writing.environment.variables_of(owner)));
+    let variables = writing.owner.insert(Box::new(writing.environment.variables_of(owner)));
+    variables.lookup_mut().is_in_key_action = true;
     bind(writing, |binder| binder.written(Arc::clone(table)))
 }
 

@@ -29,6 +29,8 @@ pub struct Lookup {
     pub role: User,
     /// The number of the role that owns the running SECURITY DEFINER routine.
     pub definer: Option<u32>,
+    /// Whether the action of a foreign key is running. As in PostgreSQL, FORCE ROW LEVEL SECURITY does not bind its triggers.
+    pub is_in_key_action: bool,
     /// Whether policies filter the rows of a statement. If not, a statement that they bind is an error.
     pub row_security: bool,
 }
