@@ -160,7 +160,7 @@ impl Conversation<'_> {
         &mut self,
         name: String,
         text: Arc<str>,
-        command: Command,
+        mut command: Command,
         oids: &[u32],
     ) -> Result<(), Failure> {
         if !name.is_empty() && self.statements.contains_key(&name) {
@@ -170,7 +170,13 @@ impl Conversation<'_> {
             )
             .into());
         }
-        let params = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
+        let params: Vec<_> = oids.iter().map(|&oid| Parameter { oid, is_declared: oid != 0 }).collect();
+        if let Command::Statement(statement) | Command::Cursor(Cursor::Declare(_, statement)) = &mut command
+            && params.iter().any(|param| param.datatype().is_some())
+        {
+            let declared = params.iter().map(|param| param.datatype());
+            statement.description = Some(Arc::new(Description::of_declared(declared.collect())));
+        }
         let tree = if name.is_empty() || text.len() > MAX_PARSED_BYTES { 0 } else { size_of_tree(&text) };
         let memory = self.reserve(&name, text.len() + tree)?;
         self.statements.insert(
@@ -206,13 +212,7 @@ impl Conversation<'_> {
                 }
             });
         }
-        let mut command = command.clone();
-        if let Command::Statement(statement) | Command::Cursor(Cursor::Declare(_, statement)) = &mut command
-            && values.iter().zip(params).any(|(value, param)| *value == Value::Null && param.datatype().is_some())
-        {
-            let declared = params.iter().map(|param| param.sample().datatype());
-            statement.description = Some(Arc::new(Description::of_declared(declared.collect())));
-        }
+        let command = command.clone();
         let formats = Formats { codes: bind.result_formats, described: described.clone() };
         let new = Portal { known: Arc::clone(known), ..Portal::new(Arc::clone(text), command, values, formats) };
         self.add_portal(portal, new)?;
@@ -296,7 +296,8 @@ impl Conversation<'_> {
         types.params.resize(types.params.len().max(samples.len()), value::oid_of(None));
         if let Some(Prepared { params, described, known, .. }) = self.statements.get_mut(name) {
             if let Some(columns) = &types.columns {
-                let bound_as = |at| samples.get(at).and_then(Value::datatype).or(Some(DataType::Text));
+                let bound_as =
+                    |at| params.get(at).and_then(|param: &Parameter| param.datatype()).or(Some(DataType::Text));
                 let new = Description::new((0..types.params.len()).map(bound_as).collect(), columns.clone());
                 known.get_or_init(|| Arc::new(new.clone())).check(&new)?;
             }

@@ -297,6 +297,18 @@ fn parse_and_bind_accept_what_postgres_accepts() {
 }
 
 #[test]
+fn an_integer_parameter_has_its_declared_type() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    // The node has one cached statement for all of these.
+    for (oid, wanted) in [(23, "-2147483648"), (20, "2147483648"), (21, "0"), (23, "-2147483648")] {
+        let parse = Parse::new(None, "SELECT $1 << 31".into(), vec![oid]);
+        let answer = raw.ask(&messages![parse, bind("", &[], &[b"1"]), execute("", 0), Sync::new()]);
+        assert_eq!(answer, format!("ParseComplete BindComplete \"{wanted}\" [SELECT 1] Idle"));
+    }
+}
+
+#[test]
 fn a_portal_gives_its_rows_in_portions() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);

@@ -149,11 +149,14 @@ impl Plan {
             None => true,
             given => *planned == given,
         };
-        Ok(!self.momentary
-            && self.optimized == options.optimize
-            && self.params.len() == params.len()
+        Ok(self.params.len() == params.len()
             && self.params.iter().zip(params).all(fits)
-            && self.is_current(txn)?)
+            && self.is_valid_for_its_types(txn, options)?)
+    }
+
+    /// Like [`Plan::is_valid`], for a caller that has compared the [types](Plan::param_types) itself.
+    pub(crate) fn is_valid_for_its_types(&self, txn: &dyn Transaction, options: Options) -> Result<bool> {
+        Ok(!self.momentary && self.optimized == options.optimize && self.is_current(txn)?)
     }
 
     /// Whether names and literals mean the same in a session as in the plan, and the optimizer would choose alike.

@@ -10,7 +10,7 @@ use crate::plan::Plan;
 use crate::settings::Variables;
 use crate::settings::inputs::Inputs;
 use crate::syntax::ast::Statement;
-use crate::types::{Column, DataType, Description, Value};
+use crate::types::{Column, DataType, Description, Dialect, Value};
 use engine_base::latch::Latch;
 use engine_mvcc::Transaction;
 
@@ -24,7 +24,12 @@ pub struct Prepared {
     /// Which statement of that text it is, if that is known.
     number: Option<usize>,
     plan: Latch<Option<Planned>>,
+    /// The plans for types that clients have declared, the oldest first.
+    declared_plans: Latch<Vec<Planned>>,
 }
+
+/// Some drivers declare the narrowest type that a number fits, so one statement comes with several.
+const MAX_DECLARED_PLANS: usize = 8;
 
 #[derive(Clone, Debug)]
 struct Planned {
@@ -52,11 +57,23 @@ impl Description {
         Self { declared: other.declared.clone(), ..self.clone() }
     }
 
-    /// The types of these values. A NULL has the type that was declared for it, if any.
+    /// The types of these values. A NULL or an integer, which does not tell its own, has the type that was declared for it, if any.
     #[doc(hidden)]
     pub fn types_of(description: Option<&Self>, params: &[Value]) -> Vec<Option<DataType>> {
         let declared = |at: usize| *description?.declared.get(at)?;
-        params.iter().enumerate().map(|(at, value)| value.datatype().or_else(|| declared(at))).collect()
+        let type_of = |(at, value): (usize, &Value)| match (value.datatype(), declared(at)) {
+            (Some(own), Some(declared)) if is_narrow(declared) && declared.widest() == own => Some(declared),
+            (own, declared) => own.or(declared),
+        };
+        params.iter().enumerate().map(type_of).collect()
+    }
+
+    /// Whether a declared type says more than its value.
+    fn adds_to(&self, params: &[Value]) -> bool {
+        let adds = |(declared, value): (&Option<DataType>, &Value)| {
+            declared.is_some_and(|declared| is_narrow(declared) || matches!(value, Value::Null))
+        };
+        self.declared.iter().zip(params).any(adds)
     }
 
     /// Checks a later description of the same statement. With other parameters it may have other columns.
@@ -81,6 +98,10 @@ impl Description {
     }
 }
 
+fn is_narrow(datatype: DataType) -> bool {
+    matches!(datatype.element(), DataType::Int2 | DataType::Int4)
+}
+
 /// The plan is only a cache.
 impl PartialEq for Prepared {
     fn eq(&self, other: &Self) -> bool {
@@ -90,7 +111,13 @@ impl PartialEq for Prepared {
 
 impl Prepared {
     pub fn new(statement: impl Into<Arc<Statement>>) -> Self {
-        Self { statement: statement.into(), text: None, number: None, plan: Latch::default() }
+        Self {
+            statement: statement.into(),
+            text: None,
+            number: None,
+            plan: Latch::default(),
+            declared_plans: Latch::default(),
+        }
     }
 
     /// Keeps the text that the client has sent, for `current_query()`. Without a text, that function returns NULL.
@@ -159,8 +186,8 @@ impl Prepared {
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Planned, Failure> {
-        if params.iter().any(|param| matches!(param, Value::Null))
-            && let Some(planned) = self.plan_for_typed_nulls(params, txn, environment)?
+        if !params.is_empty()
+            && let Some(planned) = self.plan_for_declared_types(params, txn, environment)?
         {
             return Ok(planned);
         }
@@ -179,20 +206,24 @@ impl Prepared {
         Ok(planned)
     }
 
-    /// `coalesce($1, 1) / 2` is 0.5 if the NULL is declared as a float. `None` if no type is declared, or if the statement needs
-    /// other ones: some drivers declare any type for a NULL.
-    fn plan_for_typed_nulls(
+    /// `coalesce($1, 1) / 2` is 0.5 if the NULL is declared as a float, and `$1 << 31` is negative for an `int4`. `None` if the values
+    /// tell their types, or if the statement needs other ones: some drivers declare any type for a NULL.
+    fn plan_for_declared_types(
         &self,
         params: &[Value],
         txn: &dyn Transaction,
         environment: Environment<'_>,
     ) -> Result<Option<Planned>, Failure> {
         let description = environment.variables.and_then(Variables::inputs).and_then(Inputs::description);
-        let Some(description) = description.filter(|it| !it.declared.is_empty()) else { return Ok(None) };
-        let types = Description::types_of(Some(&description), params);
-        let cached = self.plan.read().clone().filter(|it| it.plan.param_types() == types && it.plan.suits(environment));
+        let Some(description) = description.filter(|it| it.adds_to(params)) else { return Ok(None) };
+        let mut types = Description::types_of(Some(&description), params);
+        if environment.dialect() != Dialect::Postgres {
+            types.iter_mut().flatten().filter(|it| is_narrow(**it)).for_each(|it| *it = it.widest());
+        }
+        let cached = self.declared_plans.read().iter().find(|it| it.plan.param_types() == types).cloned();
         if let Some(planned) = cached
-            && planned.plan.is_valid(params, txn, environment.options)?
+            && planned.plan.suits(environment)
+            && planned.plan.is_valid_for_its_types(txn, environment.options)?
             && planned.plan.holds_today(txn, environment)?
         {
             return Ok(Some(planned));
@@ -200,7 +231,12 @@ impl Prepared {
         match Plan::new(&self.statement, &types, txn, environment) {
             Ok(plan) => {
                 let planned = Planned { pattern: plan.pattern(), plan: Arc::new(plan) };
-                Ok(Some(self.plan.write().insert(planned).clone()))
+                let mut plans = self.declared_plans.write();
+                plans.retain(|it| it.plan.param_types() != types);
+                if plans.len() == MAX_DECLARED_PLANS {
+                    plans.remove(0);
+                }
+                Ok(Some(plans.push_mut(planned).clone()))
             }
             Err(Failure::Sql(error))
                 if [SqlState::DATATYPE_MISMATCH, SqlState::UNDEFINED_FUNCTION, SqlState::CANNOT_COERCE]

@@ -54,12 +54,13 @@ impl Prepared {
         }
         inputs.take_was_asked();
         let for_check = engine_base::check::is_on().then(|| (params.to_vec(), variables));
-        Some(CacheSlot { inputs, key: self.key(params, variables)?, source, for_check })
+        Some(CacheSlot { inputs, key: self.key(plan, params, variables)?, source, for_check })
     }
 
     /// From the bytes of the parameters, because 1.0 equals 1.00, and is shown differently.
-    fn key(&self, params: &[Value], variables: &Variables) -> Option<Key> {
-        let bytes = postcard::to_allocvec(&(self.parsed_text()?, params, variables.of_results())).ok()?;
+    fn key(&self, plan: &Plan, params: &[Value], variables: &Variables) -> Option<Key> {
+        let bytes =
+            postcard::to_allocvec(&(self.parsed_text()?, params, plan.param_types(), variables.of_results())).ok()?;
         Some(Sha256::digest(bytes).into())
     }
 }

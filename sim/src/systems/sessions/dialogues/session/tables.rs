@@ -8,7 +8,7 @@ use engine_postgres::message::Status;
 
 use super::catalog::{Catalog, Table};
 use super::features::{Feature, Mix};
-use super::model::{Database, Model, Outcome, Session, assume, require};
+use super::model::{Database, Model, Outcome, Session, require};
 use super::transactions::Access;
 use crate::systems::sessions::client::{Client, Style};
 use crate::systems::sessions::said::{Said, Wrong};
