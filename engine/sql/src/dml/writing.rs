@@ -196,6 +196,9 @@ impl<'a> Writing<'a> {
     /// Announces writes of one kind. `columns` are those that UPDATE assigns.
     #[inline]
     pub fn begin(&mut self, target: &Target, event: Event, columns: &[usize]) -> Result<()> {
+        if let Some(run) = &self.environment.functions.run {
+            run.unseen_writes.begin_write(&target.table);
+        }
         if self.txn.modes().1 {
             if !crate::catalog::is_read_only_in(target.table.schema_name(), self.txn, self.environment.variables) {
                 self.txn.declare_private(&target.table.whole_prefix());

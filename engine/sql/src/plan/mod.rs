@@ -204,11 +204,13 @@ impl Plan {
         let mut result = match &self.interpreter {
             Some(interpreter) => Run::within(environment, interpreter, |run, environment| {
                 let _nested = run.enter(self.levels)?;
-                if self.calls_volatile {
-                    with_writers(txn, |txn| self.run(params, txn, environment))
-                } else {
-                    self.run(params, txn, environment)
-                }
+                run.unseen_writes.in_statement(|| {
+                    if self.calls_volatile {
+                        with_writers(txn, |txn| self.run(params, txn, environment))
+                    } else {
+                        self.run(params, txn, environment)
+                    }
+                })
             }),
             None => self.run(params, txn, environment),
         };

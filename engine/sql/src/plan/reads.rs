@@ -25,6 +25,11 @@ impl Plan {
         is_pure.then(|| tables(node).iter().map(|table| table.whole_prefix()).collect())
     }
 
+    /// The tables that give the statement its rows.
+    pub(crate) fn read_tables(&self) -> Vec<Arc<Table>> {
+        self.body.source().map(tables).unwrap_or_default()
+    }
+
     /// `None` if no index could serve the plan better.
     pub(crate) fn pattern(&self) -> Option<Pattern> {
         let node = self.searching().filter(|_| self.optimized && !self.momentary)?;

@@ -262,6 +262,9 @@ impl<'a> Frame<'a> {
 
     fn run_plan(&mut self, Planned { plan, places, shape }: &Planned) -> Result<Outcome> {
         self.read_behind_locks();
+        if self.is_volatile && self.run.unseen_writes.exist() {
+            plan.read_tables().iter().try_for_each(|table| self.run.unseen_writes.check(table))?;
+        }
         let params: Row = places.iter().map(|(place, _)| self.variables.value(*place)).collect();
         let environment = Environment { variables: self.changes.own.as_deref().or(self.outer.variables), ..self.outer };
         let outcome = Outcome { shape: shape.clone(), outputs: plan.outputs().to_vec(), ..Outcome::default() };

@@ -83,7 +83,10 @@ impl Called {
     ) -> Result<Vec<Value>> {
         match txn.writer().filter(|_| self.is_volatile()) {
             Some(mut writer) => self.call(args, &mut *writer, environment),
-            None => without_writes(txn, |txn| self.call(args, txn, environment)),
+            None => without_writes(txn, |txn| match &environment.functions.run {
+                Some(run) if !self.is_volatile() => run.unseen_writes.in_stable(|| self.call(args, txn, environment)),
+                _ => self.call(args, txn, environment),
+            }),
         }
     }
 

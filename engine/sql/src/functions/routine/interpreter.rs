@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use engine_mvcc::Transaction;
 
+use super::unseen::UnseenWrites;
 use super::{Called, Calls, Result, TransitionTable, Variable};
 use crate::error::{Error, SqlState};
 use crate::functions::environment::Environment;
@@ -58,6 +59,7 @@ pub(crate) struct Run {
     levels: AtomicUsize,
     triggers: AtomicU16,
     pub calls: Calls,
+    pub unseen_writes: UnseenWrites,
 }
 
 /// Levels of nesting that end when it is dropped.
@@ -80,6 +82,7 @@ impl Run {
                 levels: 0.into(),
                 triggers: 0.into(),
                 calls: Calls::default(),
+                unseen_writes: UnseenWrites::default(),
             });
             functions = environment.functions.with_run(Some(Arc::clone(&run)));
             (&run, &functions)

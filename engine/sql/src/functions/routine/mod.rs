@@ -9,6 +9,7 @@ pub(super) mod built_in;
 mod called;
 mod interpreter;
 mod trace;
+mod unseen;
 mod variable;
 
 pub use called::Called;
