@@ -23,6 +23,7 @@ use crate::algebra::{Binary, Expr, Node, Scan};
 use crate::catalog::{Age, Enforced};
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::Function;
+use crate::names::TEMPORARY;
 use crate::schema::PolicyCommand::{self, Delete, Insert, Select, Update};
 use crate::schema::{Policy, Table};
 use crate::syntax::{ast, parse_expression};
@@ -85,6 +86,11 @@ impl<'a> Binder<'a> {
     pub(super) fn guard<'g>(&'g self, table: &'g Table) -> Result<Option<Guard<'g, 'a>>> {
         if self.variables.is_none() {
             return Ok(None);
+        }
+        let schema = table.schema_name();
+        let is_foreign = || self.catalog.variables().is_some() && self.catalog.temporary().as_deref() != Some(schema);
+        if schema.starts_with(TEMPORARY) && is_foreign() {
+            return Err(Error::unsupported("access to a temporary table of another session").into());
         }
         self.catalog.check_old_table(table)?;
         let enforced = self.catalog.enforce_row_security(table)?;

@@ -15,9 +15,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{Catalog, Object, Result, Seen};
 use crate::error::{Error, Failure, SqlState};
-use crate::names::{Identity, SUPERUSER, User};
+use crate::names::{Identity, QualifiedName, SUPERUSER, User};
 use crate::schema::Privilege;
 use crate::syntax::ast::{Setting, UserSetting};
+use crate::types::DataType;
 use engine_mvcc::space::OBJECT;
 use engine_mvcc::{Read, Transaction};
 use engine_storage::Pair;
@@ -344,6 +345,19 @@ impl Catalog<'_> {
             &format!("{:?} lacks {} on {name:?}", user.name, format!("{privilege:?}").to_uppercase()),
             "the owner can GRANT it",
         ))
+    }
+
+    /// For a new column or parameter with a type, perhaps through a domain. As in PostgreSQL, values of a type need no privilege.
+    pub fn require_type(&self, datatype: DataType, domain: Option<&QualifiedName>) -> Result<()> {
+        let (id, name) = match (domain, datatype.element()) {
+            (Some(name), _) => (self.object(name)?.as_ref().and_then(Object::id), name.clone()),
+            (None, DataType::Enum(id)) => (Some(id), self.enumeration(id)?.name),
+            _ => return Ok(()),
+        };
+        match id {
+            Some(id) if self.properties(id)?.grants.is_some() => self.require(Privilege::Usage, id, name),
+            _ => Ok(()),
+        }
     }
 
     pub fn require_owner(&self, id: u32, name: impl fmt::Debug) -> Result<()> {

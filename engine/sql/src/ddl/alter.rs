@@ -212,7 +212,7 @@ impl Change<'_> {
         let (mut after, mut columns, mut values) = (table.clone(), Vec::new(), Vec::new());
         for operation in operations {
             let Alteration::SetType { column: name, datatype, using } = operation else { continue };
-            let (position, new) = (table.column_position(name)?, self.bind(|binder| binder.column_of(datatype))?);
+            let (position, new) = (table.column_position(name)?, self.new_column_of(datatype)?);
             if values.iter().any(|(other, _)| *other == position) {
                 return Err(Error::unsupported(format!("changing the type of column {name:?} twice")).into());
             }

@@ -105,12 +105,7 @@ impl Change<'_> {
 
         let position = push_column(
             table,
-            Column {
-                name: name.clone(),
-
-                nullable: nullable.unwrap_or(true),
-                ..self.bind(|binder| binder.column_of(datatype))?
-            },
+            Column { name: name.clone(), nullable: nullable.unwrap_or(true), ..self.new_column_of(datatype)? },
         )?;
         self.set_default(table, position, default.as_ref())?;
         if let Some(options) = sequence {

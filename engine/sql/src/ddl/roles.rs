@@ -4,8 +4,9 @@ use super::manage::Owned;
 use super::{Change, Result};
 use crate::catalog::{Caller, EVERYBODY, MONITOR, Object, Role, WITHHELD, next_table};
 use crate::error::{Error, SqlState};
-use crate::schema::Privilege;
-use crate::syntax::ast::{Grant, ObjectKind, Setting};
+use crate::schema::{Column, Declared, Privilege};
+use crate::syntax::ast::{Grant, ObjectKind, RoutineType, Setting, TypeName};
+use crate::types::DataType;
 use engine_mvcc::Read;
 
 /// The privileges that an object has, and the one that everybody has at first.
@@ -29,6 +30,23 @@ impl Change<'_> {
             "pg_database_owner" => self.catalog().user(),
             _ => self.session().must_role(name),
         }
+    }
+
+    /// A column with a type that the user may use.
+    pub(super) fn new_column_of(&self, datatype: &TypeName) -> Result<Column> {
+        let column = self.bind(|binder| binder.column_of(datatype))?;
+        self.session().require_type(column.datatype, column.details.domain_name().as_ref()).map(|()| column)
+    }
+
+    /// Like [`Change::new_column_of`], for a parameter or the result of a routine.
+    pub(super) fn new_declared(&self, datatype: &RoutineType) -> Result<Declared> {
+        let declared = self.bind(|binder| binder.declared(datatype))?;
+        match &declared {
+            Declared::Plain(datatype) => self.session().require_type(*datatype, None)?,
+            Declared::Domain(name) => self.session().require_type(DataType::Text, Some(name))?,
+            Declared::Row(_) | Declared::Void | Declared::Trigger | Declared::AnyElement | Declared::AnyArray => {}
+        }
+        Ok(declared)
     }
 
     /// A role that a statement changes.
@@ -186,9 +204,6 @@ impl Change<'_> {
                     format!("the {} {name:?} has only the privileges {all:?}", object.kind()),
                 )
                 .into());
-            }
-            if !grant.grants && matches!(object, Object::Enum(_) | Object::Domain(_)) {
-                self.notice(format!("every role can still use {name:?}: USAGE on a type is recorded, but not checked"));
             }
             let privileges = if grant.privileges.is_empty() { all } else { &grant.privileges };
             self.change_properties(id, |properties| {

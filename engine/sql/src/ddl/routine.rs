@@ -158,7 +158,7 @@ impl Change<'_> {
 
     fn definition(&self, create: &CreateRoutine, is_procedure: bool) -> Result<Routine> {
         let (dialect, mut parameters) = (self.environment.dialect(), Vec::new());
-        let declared = |datatype| self.bind(|binder| binder.declared(datatype));
+        let declared = |datatype| self.new_declared(datatype);
         let qualify = |text: String| self.qualify(&Table::new("", dialect), &(parse_expression(&text)?, text));
         for Parameter { name, mode, datatype, default } in &create.parameters {
             let default = default.clone().map(qualify).transpose()?.map(|(_, text)| text);
