@@ -200,10 +200,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
                     // The client has left, perhaps without waiting for its last reply.
                     None => self.waiting.remove(&call.request.client),
                 };
-                match &mut self.cluster {
-                    Some(cluster) if cluster.handover.holds_back(&call) => cluster.handover.hold(call),
-                    _ => self.submit(call)?,
-                }
+                self.submit(call)?;
             }
             Message::Done(done) => self.node.step(Input::Done(done))?,
             Message::Cancel(client) => self.node.cancel(client),
@@ -228,7 +225,15 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     /// Gives the node a request. Its reply comes from a later turn.
     fn submit(&mut self, call: Call) -> Result<(), Error> {
         self.tell_time();
+        self.follow_handover();
         Ok(call.submit(&mut self.node)?)
+    }
+
+    fn follow_handover(&mut self) {
+        if let Some(cluster) = &mut self.cluster {
+            let holds = cluster.handover.holds(self.node.raft());
+            self.node.hold_transactions(holds);
+        }
     }
 
     fn tell_time(&mut self) {
@@ -238,8 +243,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     /// Ends a turn: makes everything durable in one sync, and then passes the messages, the replies and the jobs on. Returns
     /// whether the next turn has work already.
     async fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
-        let released = self.cluster.as_mut().map(|cluster| cluster.handover.release(self.node.raft()));
-        released.into_iter().flatten().try_for_each(|call| self.submit(call))?;
+        self.follow_handover();
         let sync_start = self.runtime.now();
         let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
         self.observer.wait_for_disk().await;
@@ -278,11 +282,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     /// A step check, for the end of a turn. A connection never repeats a call, so a lost reply would block it for ever.
     fn check_waiters(&self) {
         for (&client, Waiter { request, .. }) in &self.waiting {
-            let is_held = self.cluster.as_ref().is_some_and(|cluster| cluster.handover.will_release(client));
-            assert!(
-                is_held || self.node.wait_of(client).is_some(),
-                "nobody answers request {request} of client {client}"
-            );
+            assert!(self.node.wait_of(client).is_some(), "nobody answers request {request} of client {client}");
         }
     }
 

@@ -157,7 +157,7 @@ impl Hub {
         }
     }
 
-    /// Cancels the job or the lock that a client waits for.
+    /// Cancels the statement that a client waits for.
     pub fn cancel(&self, client: ClientId) {
         self.send(Message::Cancel(client));
     }

@@ -1,6 +1,6 @@
 //! Cancels the work of a session from outside of its connection.
 //!
-//! A cancellation takes effect between statements, and on a statement that runs apart from the node or waits for a lock. One
+//! A cancellation takes effect between statements, and on a statement that runs apart from the node or waits. One
 //! that the node runs itself is over at once.
 
 use std::sync::Arc;
@@ -77,6 +77,11 @@ impl Canceller {
         if self.0.abandoned.load(Ordering::Relaxed) {
             return Err(Failure::Closed);
         }
+        self.check_cancelled()
+    }
+
+    /// Like [`Canceller::check`], but lets the session clean up after a client that has left.
+    pub(crate) fn check_cancelled(&self) -> Result<(), Failure> {
         if self.0.cancelled.swap(false, Ordering::Relaxed) {
             return Err(Report::error(SqlState::QUERY_CANCELED, "the statement was cancelled").into());
         }

@@ -27,6 +27,13 @@ use crate::report::Report;
 use crate::rows::Results;
 use crate::stream::{Part, Stream};
 
+/// How often a session that ends lets its wait for a leader be cancelled, before it leaves its temporary tables behind.
+const WAITS_FOR_LEADER: usize = 20;
+
+fn is_cancelled<T>(result: &Result<T, Failure>) -> bool {
+    matches!(result, Err(Failure::Report(report)) if report.state() == SqlState::QUERY_CANCELED)
+}
+
 const ENCODING: &str = "client_encoding";
 
 /// What an implicit transaction has done so far.
@@ -171,6 +178,8 @@ impl Session {
             {
                 self.control("BEGIN").await?;
                 self.implicit = Some(Implicit::HasOnlyRead);
+                // BEGIN may have waited, and got its snapshot just after a cancellation.
+                self.canceller.check()?;
             }
             _ => {}
         }
@@ -328,6 +337,8 @@ impl Session {
             if !self.client.is_redirected(&reply) {
                 return self.take(&statement.kind, reply).map(Part::Last);
             }
+            // The node has cancelled the request that it has redirected, and would not cancel the next one.
+            self.canceller.check_cancelled()?;
         }
     }
 
@@ -399,11 +410,22 @@ impl Session {
 
     /// Removes what would outlive the session.
     pub async fn close(&mut self) -> Result<(), Failure> {
-        if self.may_have_temporary_tables {
-            self.control("ROLLBACK").await?;
-            self.reset().await?;
+        if !self.may_have_temporary_tables {
+            return Ok(());
         }
-        Ok(())
+        self.control("ROLLBACK").await?;
+        let reset = self.reset().await;
+        if !is_cancelled(&reset) {
+            return reset;
+        }
+        // The host cancels each long wait of a client that has left. That is meant for locks, and not for an election.
+        self.finish().await?;
+        for _ in 0..WAITS_FOR_LEADER {
+            if !is_cancelled(&self.control("SELECT 1").await) {
+                break;
+            }
+        }
+        self.reset().await
     }
 
     /// Makes the open transaction fail after an error that the node does not know of.

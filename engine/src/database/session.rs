@@ -195,6 +195,7 @@ impl<S: Storage> Session<S> {
 
     /// Ends a statement. After a failure, the open transaction can only be rolled back.
     fn end<T>(&mut self, result: Result<T>) -> Result<T> {
+        self.inputs.expose_values();
         if let Err(failure) = &result {
             self.state.fail(matches!(failure, Failure::Sql(error) if error.state == SqlState::INTERNAL_ERROR));
         } else {
@@ -239,7 +240,7 @@ impl<S: Storage> Session<S> {
             let waits = takes_locks && !is_open && may_meet_locks();
             let result = if is_open {
                 self.in_open(prepared, &mut work)
-            } else if waits || takes_steps || self.locker.is_needed() {
+            } else if waits || takes_steps || self.locker.is_needed() || self.inputs.defers() {
                 self.alone_with_locks(prepared, &mut work)
             } else if is_reading {
                 self.read_alone(prepared, &mut work)
@@ -344,6 +345,10 @@ impl<S: Storage> Session<S> {
             let mut txn = Txn::new(at, variables.modes().0, false).identified(self.number, self.transactions).alone();
             let result = work(shared, &mut txn, variables);
             let _spill = shared.spill_guard(&txn);
+            // To store a sequence takes a position, so this transaction would not be the next one.
+            if self.inputs.defers() {
+                return Ok(None);
+            }
             let result = lock(shared, &mut self.locker, &mut txn, variables, result);
             let last = if matches!(result, Ok(Some(_))) && has_effects(&txn) {
                 let committing = committing.get_or_insert_with(|| shared.committing.write());
@@ -468,17 +473,17 @@ fn lock<S: Storage, T>(
     result: Result<T>,
 ) -> Result<Option<T>> {
     if result.is_ok() && !locker.is_needed() {
-        return result.map(Some);
+        return shared.store_deferred(variables).and(result).map(Some);
     }
     let mut next = locker.ran(txn, result.as_ref().err())?;
     loop {
         next = match next {
-            Next::Done => return result.map(Some),
+            Next::Done => return shared.store_deferred(variables).and(result).map(Some),
             Next::Again => return shared.publish_all().map(|()| None),
             Next::Ask(request) => {
                 let is_explicit = txn.claims().is_some_and(|claims| claims.attempt.is_explicit);
                 let patience = match variables.longest_wait() {
-                    Some(ms) => Patience::Milliseconds(ms),
+                    Some(ms) => Patience::Milliseconds(shared.time_left(variables).map_or(ms, |left| left.min(ms))),
                     None if is_explicit || variables.locking() == Locking::On => Patience::ForEver,
                     None => Patience::ForOthers,
                 };

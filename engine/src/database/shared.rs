@@ -202,6 +202,13 @@ impl<S: Storage> Shared<S> {
         self.options.time.map(|time| time())
     }
 
+    /// The milliseconds that remain of `statement_timeout`, if there is a clock to count them.
+    pub fn time_left(&self, variables: &Variables) -> Option<u64> {
+        let timeout_ms = Some(variables.options().settings.timeout).filter(|&ms| ms < u64::MAX)?;
+        let now_ms = self.options.clock?().as_millis() as u64;
+        Some(variables.meter()?.deadline_ms(timeout_ms, || now_ms).saturating_sub(now_ms))
+    }
+
     /// Holds the last commit, which need not be durable.
     pub fn hold_end(&self, hold: &Hold) -> Version {
         self.snapshots.begin_at_end(hold, || self.head.applied())
@@ -262,7 +269,19 @@ impl<S: Storage> Shared<S> {
             let position = self.head.applied() + 1;
             self.advance(|store| block.state.apply(position, store))?;
             self.publish(position)?;
+            self.blocks.follow(&block.state);
             self.blocks.insert(block);
+        }
+        Ok(())
+    }
+
+    /// Stores the positions of sequences that a statement has deferred until its result stands.
+    #[inline]
+    pub fn store_deferred(&self, variables: &Variables) -> Result<()> {
+        let Some(inputs) = variables.inputs() else { return Ok(()) };
+        while let Some(wanted) = inputs.deferred() {
+            self.reserve(&wanted)?;
+            inputs.grant(&wanted);
         }
         Ok(())
     }

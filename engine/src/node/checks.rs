@@ -173,7 +173,7 @@ impl Gateway {
                 Some(Wait::Entry(index)) => (index > applied, "waits for an entry that is applied"),
                 wait => (wait.is_some() || self.times.has(waiter), "waits for a snapshot that nobody has asked for"),
             },
-            Waiting::Job(job) => (!job.is_timed() || self.has_timed_jobs, "has a timeout that no tick looks at"),
+            Waiting::Job(_) => return,
             Waiting::Locks(_) => (session.locker.is_involved(), "waits for locks that it has not asked for"),
             Waiting::Sequence(_) => (self.sequences.will_resume(waiter), "waits for a sequence without a reservation"),
             Waiting::Facts(_) => (self.wanting_facts.contains(&client), "waits for facts that nobody has asked for"),

@@ -59,11 +59,17 @@ impl Gateway {
 
     /// Runs a statement at once. If it needs too many steps or temporary files, hands it out as a job instead.
     pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+        if let Some(error) = self.interruption(job.client, &job.variables) {
+            return self.answer(job.refuse(error), out);
+        }
         let deadline = self.deadline(&job.variables);
         let session = self.session(job.client);
         session.waiting = Waiting::Job(Canceller::new(&job, deadline));
         session.note_needs(&mut job.place);
-        job.variables.inputs().inspect(|inputs| inputs.rewind());
+        if let Some(inputs) = job.variables.inputs() {
+            inputs.rewind();
+            inputs.set_tables_are_locked(self.blocks_queries);
+        }
         job.spills = self.options.stages_commits();
         let result = job.run_at_once(&machine.store(), &self.options, self.space.temporary.is_some());
         if let Some(result) = result {
@@ -71,24 +77,8 @@ impl Gateway {
         }
         probe!("a statement became a job");
         job.variables.inputs().inspect(|inputs| inputs.rewind());
-        self.has_timed_jobs |= deadline.is_some();
         out.jobs.push(job);
         Ok(())
-    }
-
-    /// Makes the statement fail that a client waits for, if it runs as a job, waits for a lock or sends parts of its commit.
-    /// One that takes steps fails after the present one.
-    pub fn cancel(&mut self, client: ClientId) {
-        if let Some(session) = self.sessions.get_mut(&client) {
-            session.cancelled_request = Some(session.request);
-        }
-        match self.sessions.get_mut(&client).map(|session| &mut session.waiting) {
-            Some(Waiting::Job(canceller)) => canceller.cancel(),
-            Some(Waiting::Locks(wait)) => wait.cancel(),
-            Some(Waiting::Stage(staging)) => staging.is_cancelled = true,
-            Some(Waiting::Vacuum(wait)) => wait.cancel(),
-            _ => {}
-        }
     }
 
     /// Takes back a statement that has run, at once or as a job. If its session no longer waits for it, nothing happens,
@@ -127,23 +117,32 @@ impl Gateway {
 
     pub(super) fn go_on(&mut self, done: Done, next: Result<Next, Failure>, out: &mut Ready) -> Result<(), Error> {
         match next {
-            Ok(Next::Done) => return self.answer(done, out),
+            Ok(Next::Done) => match done.variables.inputs().and_then(sql::inputs::Inputs::deferred) {
+                Some(wanted) => self.wait_for_reservation(done, wanted),
+                None => return self.answer(done, out),
+            },
             Err(failure) => return self.answer(Done { result: Err(failure), ..done }, out),
             Ok(Next::Ask(request)) => self.wait_for_locks(done, request),
             Ok(Next::Again) => {
-                let Done { client, place, statement, params, .. } = done;
-                let session = self.session(client);
-                let (transaction, retry) = match place {
-                    Place::Open(block) => {
-                        session.state.take_back(block);
-                        (session.transaction, false)
-                    }
-                    Place::Alone { transaction, retry, .. } => (transaction, retry),
-                };
-                self.run_again(client, Execution { statement, params, transaction, retry, time: None });
+                let (client, execution) = (done.client, self.take_back(done));
+                self.run_again(client, execution);
             }
         }
         Ok(())
+    }
+
+    /// Returns the transaction of a run that is undone to its session.
+    pub(super) fn take_back(&mut self, done: Done) -> Execution {
+        let Done { client, place, statement, params, .. } = done;
+        let session = self.session(client);
+        let (transaction, retry) = match place {
+            Place::Open(block) => {
+                session.state.take_back(block);
+                (session.transaction, false)
+            }
+            Place::Alone { transaction, retry, .. } => (transaction, retry),
+        };
+        Execution { statement, params, transaction, retry, time: None }
     }
 
     /// Runs a statement again in this turn. The read index of its first run still holds.
@@ -157,6 +156,7 @@ impl Gateway {
 
     /// Answers a statement, or commits it if it is a transaction of its own.
     pub(super) fn answer(&mut self, done: Done, out: &mut Ready) -> Result<(), Error> {
+        done.variables.inputs().inspect(|inputs| inputs.expose_values());
         let Done { client, place, statement, params, result, .. } = done;
         let session = self.session(client);
         let result = match result {

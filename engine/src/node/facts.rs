@@ -39,9 +39,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 session.wait = self.gateway.wait_event(session.client);
             }
             monitored.tell(facts);
-            if let Some(mut claims) = done.place.txn().claims() {
-                claims.begin_again();
-            }
+            done.place.begin_again();
             self.gateway.go_on(done, Ok(Next::Again), &mut self.out)?;
         }
         self.advance()

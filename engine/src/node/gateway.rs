@@ -80,8 +80,6 @@ pub(super) struct Gateway {
     pub(super) server_settings: Option<Arc<dyn sql::ServerSettings>>,
     learned: Arc<sql::Learned>,
     pub(super) plugins: Plugins,
-    /// Whether a job may have a deadline. If not, a tick need not look at the sessions.
-    pub(super) has_timed_jobs: bool,
     /// The clients whose statements have stopped for facts about the server.
     pub(super) wanting_facts: Vec<ClientId>,
     /// `None` waits for a leader for ever.
@@ -126,7 +124,6 @@ impl Gateway {
             server_settings: None,
             learned: Arc::default(),
             plugins: Plugins::default(),
-            has_timed_jobs: false,
             wanting_facts: Vec::new(),
             patience: None,
             vacuums: Vacuums::default(),
@@ -365,8 +362,10 @@ impl Gateway {
             }
             self.release(client);
             let execution = Execution { statement, params, transaction, retry, time: None };
-            if open_here || !self.redirect(client, &execution, machine, out) {
+            if open_here {
                 self.wait_for_read(client, execution);
+            } else {
+                self.begin_transaction(client, execution, machine, out);
             }
             return Ok(());
         }
@@ -375,7 +374,10 @@ impl Gateway {
             Ok(Step::Commit(txn, variables)) => {
                 return self.commit_open(client, transaction, txn, variables, machine, out);
             }
-            Ok(Step::Query) => return self.run_in_open(client, statement, params, None, machine, out),
+            Ok(Step::Query) => {
+                self.inputs(client).inspect(|inputs| inputs.set_may_be_behind(self.router.has_peers()));
+                return self.run_in_open(client, statement, params, None, machine, out);
+            }
             Ok(Step::Begin { .. }) => unreachable!("BEGIN outside a transaction waits for a snapshot"),
             Err(Failure::Sql(error)) => session.fail(client, error, &mut out.replies),
             Err(Failure::Storage(error)) => return Err(error.into()),
@@ -391,7 +393,24 @@ impl Gateway {
         self.sessions.get_mut(&client).expect("the caller has found the session")
     }
 
-    fn wait_for_read(&mut self, client: ClientId, execution: Execution) {
+    /// Lets the first request of a transaction wait for its snapshot, unless it is [held](super::Node::hold_transactions) or redirected.
+    pub(super) fn begin_transaction<S: Storage>(
+        &mut self,
+        client: ClientId,
+        execution: Execution,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) {
+        if let Some(held) = &mut self.reads.held {
+            let session = self.sessions.get_mut(&client).expect("the caller has found the session");
+            held.push((client, session.request));
+            session.waiting = Waiting::Read(execution);
+        } else if !self.redirect(client, &execution, machine, out) {
+            self.wait_for_read(client, execution);
+        }
+    }
+
+    pub(super) fn wait_for_read(&mut self, client: ClientId, execution: Execution) {
         let may_defer = self.reads.are_deferred;
         let session = self.session(client);
         let begins = matches!(execution.statement.statement().kind(), Kind::Begin { as_of: None, .. });
@@ -452,9 +471,7 @@ impl Gateway {
         let Some(session) = self.sessions.get_mut(&client).filter(|session| session.request == request) else {
             return Ok(());
         };
-        let Waiting::Read(execution) = std::mem::replace(&mut session.waiting, Waiting::Nothing) else {
-            return Ok(());
-        };
+        let Some(execution) = session.waiting.take_execution() else { return Ok(()) };
         session.check_confirmed(snapshot);
         let kind = execution.statement.statement().kind();
         let as_of = match &kind {

@@ -133,8 +133,8 @@ impl Canceller {
         self.signals.is_cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Lets a tick pass. Returns whether the job's time still runs.
-    pub fn tick(&mut self, now: u64) -> bool {
+    /// Lets a tick pass.
+    pub fn tick(&mut self, now: u64) {
         match &mut self.timer {
             // A client may keep a portal open for as long as it likes.
             Timer::Until(deadline) if self.signals.is_handing_over.load(Ordering::Relaxed) => {
@@ -147,11 +147,6 @@ impl Canceller {
             }
             Timer::Until(_) | Timer::Off | Timer::Over => {}
         }
-        matches!(self.timer, Timer::Until(_))
-    }
-
-    pub fn is_timed(&self) -> bool {
-        matches!(self.timer, Timer::Until(_))
     }
 
     pub fn has_timed_out(&self) -> bool {
@@ -170,6 +165,13 @@ impl Place {
         match self {
             Self::Open(block) => &mut block.txn,
             Self::Alone { txn, .. } => txn,
+        }
+    }
+
+    /// Drops the claims of a run that has stopped.
+    pub fn begin_again(&mut self) {
+        if let Some(mut claims) = self.txn().claims() {
+            claims.begin_again();
         }
     }
 }

@@ -8,7 +8,6 @@
 //! | has sent nothing to the log, or only parts of a commit | `57P03`: it had no effect |
 //! | has proposed a commit | `40003`: the commit may still take effect |
 
-use super::commits::Request;
 use super::gateway::Gateway;
 use super::protocol::ClientId;
 use super::session::Waiting;
@@ -64,14 +63,7 @@ impl Gateway {
             // If an earlier attempt may commit, these two go on to ask the log, and so end at the next tick.
             Waiting::Locks(wait) => wait.end_with(cause.clone()),
             Waiting::Vacuum(wait) => wait.end_with(cause.clone()),
-            Waiting::Sequence(_) => {
-                let request = session.request;
-                self.resume((client, request), Err(cause.clone()), out)?;
-            }
-            Waiting::Stage(_) => {
-                let Request { transaction, retry, .. } = self.take_staging(client).expect("just found").request;
-                self.fail_alone(client, transaction, retry, cause.clone(), out)?;
-            }
+            Waiting::Sequence(_) | Waiting::Stage(_) => self.end_wait(client, cause.clone(), out)?,
             &mut Waiting::Commit { transaction, .. } => {
                 session.fail(client, in_doubt(cause), &mut out.replies);
                 self.proposals.remove((client, transaction));

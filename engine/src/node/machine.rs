@@ -21,7 +21,7 @@ use super::version::{NEXT_VERSION, VERSION};
 use crate::encoding::value::Format;
 use crate::mvcc::{self, Commit, Conflict, Ending, Stage, StageId, Store, Time, Version};
 use crate::raft::{Entry, Index, Payload};
-use crate::sql::{Delivery, Output};
+use crate::sql::{Delivery, Output, sequence};
 use crate::storage::{self, Storage};
 use engine_base::latch::Latch;
 
@@ -112,6 +112,8 @@ pub struct Machine<S: Storage> {
     deliveries: Vec<Delivery>,
     /// The last VACUUM, until the node takes it.
     vacuum: Option<Vacuum>,
+    /// The state of a sequence that the last entry has stored, until the node takes it.
+    sequence: Option<sequence::State>,
 }
 
 impl<S: Storage> Machine<S> {
@@ -129,6 +131,7 @@ impl<S: Storage> Machine<S> {
             expiry: Expiry::default(),
             deliveries: Vec::new(),
             vacuum: None,
+            sequence: None,
         }
     }
 
@@ -187,6 +190,10 @@ impl<S: Storage> Machine<S> {
         self.vacuum.take()
     }
 
+    pub(super) fn take_sequence(&mut self) -> Option<sequence::State> {
+        self.sequence.take()
+    }
+
     /// Applies the next entry. Returns what it decided, if it was about a transaction.
     pub fn apply(&mut self, entry: &Entry) -> Result<Option<Applied>, mvcc::Error> {
         assert_eq!(entry.index, self.applied() + 1, "entries are applied in order, each once");
@@ -241,7 +248,8 @@ impl<S: Storage> Machine<S> {
                     None
                 }
                 Command::Sequence(state) => {
-                    state.apply(entry.index, &mut self.store.write())?;
+                    let is_stored = state.apply(entry.index, &mut self.store.write())?;
+                    self.sequence = is_stored.then_some(state);
                     None
                 }
                 Command::Upgrade { version } => {

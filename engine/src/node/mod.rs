@@ -32,6 +32,7 @@ mod facts;
 mod gateway;
 mod idle;
 mod indexing;
+mod interruptions;
 mod job;
 #[doc(hidden)]
 pub mod journal;
@@ -68,7 +69,6 @@ mod steps;
 mod temporary;
 #[cfg(test)]
 mod tests;
-mod timeouts;
 pub(crate) mod vacuum;
 mod version;
 
@@ -363,9 +363,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.gateway.space.is_current = false;
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
-                self.gateway.tick_jobs();
                 self.tick_leaderless()?;
                 self.gateway.tick_locks(&mut self.out)?;
+                self.gateway.tick_waits(&mut self.out)?;
                 if let Some(manager) = &mut self.lock_manager {
                     manager.tick(&self.config.gateway, &mut self.gateway.journal);
                 }
@@ -487,6 +487,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Applies the committed entries, and continues the sessions that waited for them.
     fn advance(&mut self) -> Result<(), Error> {
+        self.gateway.follow_snapshot(&self.machine, &mut self.out)?;
         if !self.serves_clients() {
             self.gateway.close(&mut self.out);
         }
@@ -500,6 +501,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 let decided = self.machine.apply(entry)?;
                 if let Some(before) = before {
                     self.machine.check_applied(&before, decided.as_ref())?;
+                }
+                if let Some(stored) = self.machine.take_sequence() {
+                    self.gateway.follow_sequence(&stored, &self.machine, &mut self.out)?;
                 }
                 if let Some(vacuum) = self.machine.take_vacuum() {
                     self.gateway.vacuum_decided(vacuum, self.machine.store().watermark());
@@ -660,7 +664,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.gateway.inputs(client).is_some_and(|inputs| inputs.temporary().is_some())
     }
 
-    /// Cancels the statement that a client waits for, if it runs as a [`Job`] or waits for a lock. It then fails with 57014.
+    /// Cancels the statement that a client waits for. It then fails with 57014, unless its commit is on its way to the log.
     pub fn cancel(&mut self, client: protocol::ClientId) {
         self.gateway.journal.gateway(|| GatewayEvent::Cancels(client));
         self.gateway.cancel(client);

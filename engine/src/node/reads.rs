@@ -23,6 +23,23 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.raft.ask_only_a_quorum();
         self.gateway.reads.are_deferred = true;
     }
+
+    /// Holds back the transactions that begin from now on, or lets them go on. A held request waits as it does for its snapshot, so
+    /// it can be cancelled and times out.
+    pub fn hold_transactions(&mut self, holds: bool) {
+        let gateway = &mut self.gateway;
+        if holds {
+            gateway.reads.held.get_or_insert_default();
+            return;
+        }
+        for (client, request) in gateway.reads.held.take().into_iter().flatten() {
+            let session = gateway.sessions.get_mut(&client).filter(|session| session.request == request);
+            if let Some(execution) = session.and_then(|session| session.waiting.take_execution()) {
+                gateway.router.follow(&self.raft);
+                gateway.begin_transaction(client, execution, &self.machine, &mut self.out);
+            }
+        }
+    }
 }
 
 #[derive(Default)]
@@ -31,6 +48,8 @@ pub(super) struct Reads {
     pub are_deferred: bool,
     /// What the node had applied when it last knew no leader. No leader can answer a later question with less.
     pub least_index: Index,
+    /// `None` unless the node [holds back transactions](Node::hold_transactions).
+    pub held: Option<Vec<Waiter>>,
     /// Requests for the next ReadIndex request.
     waiting: Vec<Waiter>,
     next_token: u64,
@@ -115,8 +134,8 @@ impl Reads {
 
     /// What a request waits for, if it is here.
     pub fn wait_of(&self, waiter: Waiter) -> Option<Wait> {
-        let mut asking = self.asked.values().flat_map(|group| &group.waiting).chain(&self.waiting);
-        if asking.any(|other| *other == waiter) {
+        let asking = self.asked.values().flat_map(|group| &group.waiting).chain(&self.waiting);
+        if asking.chain(self.held.iter().flatten()).any(|other| *other == waiter) {
             return Some(Wait::ReadIndex);
         }
         self.confirmed.iter().find(|(_, waiting)| waiting.contains(&waiter)).map(|(index, _)| Wait::Entry(*index))

@@ -37,6 +37,10 @@ impl Router {
         self.is_observer() && may_write()
     }
 
+    pub fn has_peers(&self) -> bool {
+        self.members.others(self.id).next().is_some()
+    }
+
     fn is_observer(&self) -> bool {
         self.members.plan.observers.contains(&self.id) && !self.members.has_voter(self.id)
     }

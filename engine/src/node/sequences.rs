@@ -2,6 +2,9 @@
 //!
 //! It proposes one state at a time for each sequence, and watches its replica. If another gateway's state comes first, it
 //! proposes the next one. A repeated proposal has an old revision, and so has no effect.
+//!
+//! A statement with a read index has applied each `setval` that returned before it began, and so has dropped the old block. Under
+//! REPEATABLE READ only the first statement has one. A later one asks for it before it draws, unless the node has no peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use super::{Error, Ready};
 use crate::raft::Index;
 use crate::sql::locking::Next;
 use crate::sql::sequence::{Block, Blocks, State, Wanted};
-use crate::sql::{self, Failure};
+use crate::sql::{self, Failure, SqlState};
 use crate::storage::{self, Storage};
 
 pub(super) struct Sequences {
@@ -28,10 +31,8 @@ pub(super) struct Sequences {
     proposed: BTreeMap<u64, Reservation>,
     /// The statements that have no proposal of their own.
     waiting: Vec<(Waiter, Wanted)>,
-    /// The applied index at which `proposed` was last compared with the replica.
-    checked: Index,
-    /// The same for `blocks`.
-    compared: Index,
+    /// The last entry that `blocks` has followed.
+    followed: Index,
 }
 
 struct Reservation {
@@ -43,7 +44,7 @@ struct Reservation {
 
 impl Sequences {
     pub fn new(author: u64) -> Self {
-        Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), checked: 0, compared: 0 }
+        Self { blocks: Arc::default(), author, proposed: BTreeMap::new(), waiting: Vec::new(), followed: 0 }
     }
 
     /// Whether a reservation is under way whose end continues this statement.
@@ -74,17 +75,50 @@ fn encode(state: State) -> Result<Arc<[u8]>, Error> {
 }
 
 impl Gateway {
-    pub(super) fn wait_for_sequence(&mut self, done: Done) {
-        let wanted =
-            done.variables.inputs().and_then(sql::inputs::Inputs::wanted).expect("the statement has stopped for it");
+    /// Takes a statement that has stopped for a sequence.
+    pub(super) fn wait_for_sequence(&mut self, mut done: Done) {
+        let inputs = done.variables.inputs().expect("only a session stops for a sequence");
+        if inputs.may_be_behind() {
+            inputs.set_may_be_behind(false);
+            let client = done.client;
+            done.place.begin_again();
+            let execution = self.take_back(done);
+            return self.wait_for_read(client, execution);
+        }
+        let wanted = inputs.wanted().expect("the statement has stopped for it");
+        self.wait_for_reservation(done, wanted);
+    }
+
+    pub(super) fn wait_for_reservation(&mut self, done: Done, wanted: Wanted) {
         let client = done.client;
         self.sequences.waiting.push(((client, done.request), wanted));
         self.session(client).waiting = Waiting::Sequence(Box::new(done));
     }
 
-    /// It must come before any statement that has seen the applied entries.
+    /// To be called before the node applies entries. A snapshot skips entries, and with them the calls of `setval`.
+    pub(super) fn follow_snapshot<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+        if std::mem::replace(&mut self.sequences.followed, machine.applied()) == machine.applied() {
+            return Ok(());
+        }
+        self.sequences.blocks.forget();
+        self.settle_reservations(machine, out)
+    }
+
+    /// To be called right after the entry that has stored a state. After the next one, a `setval` could not tell that it has taken
+    /// effect, and would do so again.
+    pub(super) fn follow_sequence<S: Storage>(
+        &mut self,
+        stored: &State,
+        machine: &Machine<S>,
+        out: &mut Ready,
+    ) -> Result<(), Error> {
+        self.sequences.blocks.follow(stored);
+        self.settle_reservations(machine, out)
+    }
+
+    /// To be called after the node has applied entries, and before any statement that has seen them.
     pub(super) fn drop_overtaken_values<S: Storage>(&mut self, machine: &Machine<S>) -> Result<(), Error> {
-        if std::mem::replace(&mut self.sequences.compared, machine.applied()) != machine.applied() {
+        if std::mem::replace(&mut self.sequences.followed, machine.applied()) != machine.applied() {
             self.sequences.blocks.drop_overtaken(&machine.store())?;
         }
         Ok(())
@@ -100,17 +134,19 @@ impl Gateway {
         if before == 0 {
             return Ok(false);
         }
-        if std::mem::replace(&mut self.sequences.checked, machine.applied()) != machine.applied() {
-            self.settle_reservations(machine, out)?;
-        }
         for (waiter, wanted) in std::mem::take(&mut self.sequences.waiting) {
             if self.sequences.proposed.contains_key(&wanted.sequence.instance) {
                 self.sequences.waiting.push((waiter, wanted));
-            } else if self.sessions.get(&waiter.0).is_some_and(|session| session.request == waiter.1) {
+            } else if self.waits_for_sequence(waiter) {
                 self.propose_reservation(waiter, wanted, machine, out)?;
             }
         }
         Ok(self.sequences.under_way() < before)
+    }
+
+    fn waits_for_sequence(&self, (client, request): Waiter) -> bool {
+        let session = self.sessions.get(&client);
+        session.is_some_and(|session| session.request == request && matches!(session.waiting, Waiting::Sequence(_)))
     }
 
     fn settle_reservations<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
@@ -156,30 +192,24 @@ impl Gateway {
         }
     }
 
-    /// Lets a statement run again or fail, unless its client has sent a newer request.
-    pub(super) fn resume(
-        &mut self,
-        (client, request): Waiter,
-        result: Result<&Wanted, sql::Error>,
-        out: &mut Ready,
-    ) -> Result<(), Error> {
-        let Some(session) = self.sessions.get_mut(&client).filter(|session| session.request == request) else {
+    /// Lets a statement go on or fail, if it still waits.
+    fn resume(&mut self, waiter: Waiter, result: Result<&Wanted, sql::Error>, out: &mut Ready) -> Result<(), Error> {
+        if !self.waits_for_sequence(waiter) {
             return Ok(());
-        };
-        let mut done = match std::mem::replace(&mut session.waiting, Waiting::Nothing) {
-            Waiting::Sequence(done) => *done,
-            other => {
-                session.waiting = other;
-                return Ok(());
-            }
+        }
+        let Waiting::Sequence(mut done) = std::mem::replace(&mut self.session(waiter.0).waiting, Waiting::Nothing)
+        else {
+            unreachable!("just checked")
         };
         if let (Ok(wanted), Some(inputs)) = (&result, done.variables.inputs()) {
             inputs.grant(wanted);
         }
-        if let Some(mut claims) = done.place.txn().claims() {
-            claims.begin_again();
+        // A statement that has deferred its `setval` has its result. But it may have lost its locks meanwhile.
+        if result.is_ok() && !done.result.as_ref().is_err_and(|failure| failure.is(SqlState::SEQUENCE_FIRST)) {
+            return self.lock(*done, out);
         }
-        self.go_on(done, result.map(|_| Next::Again).map_err(Failure::from), out)
+        done.place.begin_again();
+        self.go_on(*done, result.map(|_| Next::Again).map_err(Failure::from), out)
     }
 
     pub(super) fn release_sequences(&mut self) -> Result<(), Error> {

@@ -58,7 +58,7 @@ pub(super) enum Waiting {
     Job(Canceller),
     /// The answer of the lock table.
     Locks(Box<LockWait>),
-    /// The reservation of a sequence.
+    /// The reservation of a sequence, or the position that `setval` gives it.
     Sequence(Box<Done>),
     /// The host, to tell facts about the server.
     Facts(Box<Done>),
@@ -82,6 +82,27 @@ pub(super) enum Waiting {
 }
 
 impl Waiting {
+    /// The statement that has run, if this has it. Its settings are those of its transaction.
+    pub fn statement(&self) -> Option<&Done> {
+        match self {
+            Self::Locks(wait) => Some(wait.statement()),
+            Self::Vacuum(wait) => Some(wait.statement()),
+            Self::Sequence(done) | Self::Facts(done) => Some(done),
+            Self::Nothing | Self::Read(_) | Self::Job(_) | Self::Stage(_) | Self::Commit { .. } => None,
+        }
+    }
+
+    /// Ends a wait for a snapshot, and leaves any other.
+    pub fn take_execution(&mut self) -> Option<Execution> {
+        match std::mem::replace(self, Self::Nothing) {
+            Self::Read(execution) => Some(execution),
+            other => {
+                *self = other;
+                None
+            }
+        }
+    }
+
     /// The transaction for which a command is on its way to the log.
     pub fn committing(&self) -> Option<u64> {
         match self {
@@ -123,6 +144,11 @@ impl Session {
             is_observing: false,
             subscribing: (0, Vec::new()),
         }
+    }
+
+    /// Whether the host has cancelled its newest request.
+    pub fn is_cancelled(&self) -> bool {
+        self.cancelled_request == Some(self.request)
     }
 
     /// Whether it has this transaction of the client open.

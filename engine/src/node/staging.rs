@@ -23,6 +23,7 @@ use std::sync::Arc;
 use super::command::Command;
 use super::commits::{Request, unencodable};
 use super::gateway::Gateway;
+use super::interruptions::cancelled;
 use super::machine::Machine;
 use super::protocol::ClientId;
 use super::room::Demand;
@@ -31,7 +32,7 @@ use super::{Error, Node, Ready};
 use crate::disk::Disk;
 use crate::mvcc::{Effect, Outgoing, StageId, Txn, Version};
 use crate::raft::{self, Entry, Role};
-use crate::sql::{self, Failure, SqlState};
+use crate::sql::Failure;
 use crate::storage::{self, Storage};
 use engine_base::mix::splitmix64;
 
@@ -72,7 +73,6 @@ impl Stages {
 pub(super) struct Staging {
     pub request: Request,
     outgoing: Outgoing,
-    pub is_cancelled: bool,
 }
 
 impl Staging {
@@ -107,7 +107,7 @@ impl Gateway {
         self.stages.count = self.stages.count.wrapping_add(1);
         let outgoing = Outgoing::new(StageId(splitmix64(self.stages.count)), txn);
         self.stages.clients.insert(outgoing.stage(), client);
-        self.session(client).waiting = Waiting::Stage(Box::new(Staging { request, outgoing, is_cancelled: false }));
+        self.session(client).waiting = Waiting::Stage(Box::new(Staging { request, outgoing }));
     }
 
     /// Takes the commit of a client, if it is sending parts. The part under way is not sent again.
@@ -134,7 +134,7 @@ impl Gateway {
         }
         let mut has_moved = false;
         for (id, client) in std::mem::take(&mut self.stages.clients) {
-            let Staging { outgoing, request, is_cancelled } = match self.sessions.get(&client).map(|it| &it.waiting) {
+            let Staging { outgoing, request } = match self.sessions.get(&client).map(|it| &it.waiting) {
                 Some(Waiting::Stage(staging)) if staging.outgoing.stage() == id => &**staging,
                 _ => {
                     self.proposals.send(abandon(id)?);
@@ -142,8 +142,7 @@ impl Gateway {
                 }
             };
             self.stages.clients.insert(id, client);
-            let is_cancelled = *is_cancelled;
-
+            let is_cancelled = self.sessions[&client].is_cancelled();
             let is_aborted =
                 outgoing.snapshot() < machine.store().watermark() || machine.store().parts_of(id).is_none();
             if self.awaits_part(id, client, machine) {
@@ -151,8 +150,7 @@ impl Gateway {
             }
             let (transaction, retry) = (request.transaction, request.retry);
             let staging = self.take_staging(client).expect("just found");
-            let cancelled = || sql::Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled").into();
-            match if is_cancelled { Err(cancelled()) } else { self.send_next(staging, is_aborted, machine) } {
+            match if is_cancelled { Err(cancelled().into()) } else { self.send_next(staging, is_aborted, machine) } {
                 Ok(()) => {}
                 Err(Failure::Sql(error)) => self.fail_alone(client, transaction, retry, error, out)?,
                 Err(Failure::Storage(error)) => return Err(error.into()),
@@ -167,7 +165,7 @@ impl Gateway {
         let Some(Waiting::Stage(staging)) = self.sessions.get(&client).map(|it| &it.waiting) else { return false };
         let (outgoing, store) = (&staging.outgoing, machine.store());
         outgoing.stage() == id
-            && !staging.is_cancelled
+            && !self.sessions[&client].is_cancelled()
             && outgoing.snapshot() >= store.watermark()
             && store.parts_of(id).is_some_and(|applied| applied < outgoing.parts())
     }

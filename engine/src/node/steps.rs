@@ -8,7 +8,6 @@ use super::locks::Call;
 use super::protocol::ClientId;
 use super::session::Execution;
 use super::{Error, Ready};
-use crate::sql::{self, SqlState};
 
 impl Gateway {
     /// Continues a statement whose step has committed.
@@ -18,7 +17,7 @@ impl Gateway {
         execution: Execution,
         out: &mut Ready,
     ) -> Result<(), Error> {
-        if let Some(error) = self.interruption(client) {
+        if let Some(error) = self.interruption(client, self.sessions[&client].state.variables()) {
             self.proposals.remove((client, execution.transaction));
             return self.fail_alone(client, execution.transaction, true, error, out);
         }
@@ -30,15 +29,5 @@ impl Gateway {
         }
         self.run_again(client, execution);
         Ok(())
-    }
-
-    /// Why a statement must not go on. Its steps may all be too short to notice that themselves.
-    fn interruption(&self, client: ClientId) -> Option<sql::Error> {
-        let session = &self.sessions[&client];
-        let variables = session.state.variables();
-        if session.cancelled_request == Some(session.request) {
-            return Some(sql::Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled"));
-        }
-        self.deadline(variables).filter(|&tick| tick <= self.now).map(|_| variables.options().settings.timed_out())
     }
 }

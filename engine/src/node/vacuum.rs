@@ -38,8 +38,8 @@ pub(super) struct VacuumWait {
     done: Done,
     vacuum: Vacuum,
     stage: Stage,
-    /// The tick at which it gives up, and the error then.
-    deadline: Option<(u64, sql::Error)>,
+    /// With this, it fails in the next turn.
+    error: Option<sql::Error>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,13 +62,13 @@ impl VacuumWait {
         matches!(self.stage, Stage::Checkpointing(_) | Stage::Checkpointed)
     }
 
-    pub fn cancel(&mut self) {
-        self.end_with(sql::Error::new(SqlState::QUERY_CANCELED, "the statement was cancelled"));
+    pub fn into_statement(self) -> Done {
+        self.done
     }
 
     /// Lets the statement fail in the next turn. What it has begun goes on.
     pub fn end_with(&mut self, error: sql::Error) {
-        self.deadline = Some((0, error));
+        self.error = Some(error);
     }
 }
 
@@ -100,9 +100,8 @@ impl Gateway {
         let inputs = variables.inputs().expect("only a session stops for a VACUUM");
         let is_full = inputs.wants_full_vacuum();
         let stage = if inputs.wants_checkpoint() { Stage::Checkpointing(Checkpoint::default()) } else { Stage::Asking };
-        let deadline = self.deadline(variables).map(|tick| (tick, variables.options().settings.timed_out()));
         let vacuum = Vacuum { is_full, position: done.place.txn().snapshot() };
-        let wait = VacuumWait { done, vacuum, stage, deadline };
+        let wait = VacuumWait { done, vacuum, stage, error: None };
         self.session(client).waiting = Waiting::Vacuum(Box::new(wait));
         self.vacuums.clients.push(client);
     }
@@ -148,7 +147,7 @@ impl Gateway {
         }
     }
 
-    /// Continues the statements that are late or of which `outcome` tells the end. Returns whether there were any.
+    /// Continues the statements that have an error or of which `outcome` tells the end. Returns whether there were any.
     fn end_vacuums(
         &mut self,
         outcome: impl Fn(&VacuumWait) -> Option<Result<(), sql::Error>>,
@@ -158,8 +157,7 @@ impl Gateway {
         for client in std::mem::take(&mut self.vacuums.clients) {
             let Some(session) = self.sessions.get_mut(&client) else { continue };
             let Waiting::Vacuum(wait) = &session.waiting else { continue };
-            let late = wait.deadline.as_ref().filter(|(tick, _)| *tick <= self.now);
-            let Some(result) = late.map(|(_, error)| Err(error.clone())).or_else(|| outcome(wait)) else {
+            let Some(result) = wait.error.clone().map(Err).or_else(|| outcome(wait)) else {
                 self.vacuums.clients.push(client);
                 continue;
             };
@@ -168,9 +166,7 @@ impl Gateway {
             };
             let mut done = wait.done;
             done.variables.inputs().inspect(|inputs| inputs.grant_vacuum());
-            if let Some(mut claims) = done.place.txn().claims() {
-                claims.begin_again();
-            }
+            done.place.begin_again();
             self.go_on(done, result.map(|()| Next::Again).map_err(Into::into), out)?;
             has_ended = true;
         }

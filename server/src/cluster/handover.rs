@@ -5,9 +5,7 @@
 //! second in any case. The held transactions then begin under the new leader.
 
 use engine::disk::Disk;
-use engine::node::protocol::{Body, ClientId};
 use engine::raft::{NodeId, Raft, Role, Term};
-use engine_postgres::Call;
 
 use crate::host::HostNode;
 
@@ -24,7 +22,6 @@ pub struct Handover {
     drain: Option<Drain>,
     /// Set while this node holds back transactions.
     hold: Option<Hold>,
-    held: Vec<Call>,
 }
 
 struct Drain {
@@ -53,23 +50,10 @@ impl Handover {
         self.hold = Some(Hold { term: raft.term(), ticks: 0 });
     }
 
-    pub fn holds_back(&self, call: &Call) -> bool {
-        self.hold.is_some() && matches!(call.request.body, Body::Execute { begun: false, .. })
-    }
-
-    /// Whether a call of this client waits for the end of a handover that is still under way.
-    pub fn will_release(&self, client: ClientId) -> bool {
-        self.hold.is_some() && self.held.iter().any(|call| call.request.client == client)
-    }
-
-    pub fn hold(&mut self, call: Call) {
-        self.held.push(call);
-    }
-
-    /// Returns the calls that were held back, once the handover has ended.
-    pub fn release(&mut self, raft: &Raft) -> Vec<Call> {
+    /// Whether the node has to [hold back transactions](engine::node::Node::hold_transactions).
+    pub fn holds(&mut self, raft: &Raft) -> bool {
         self.hold.take_if(|hold| hold.ticks >= HANDOVER_TICKS || raft.term() > hold.term && raft.leader().is_some());
-        if self.hold.is_none() { std::mem::take(&mut self.held) } else { Vec::new() }
+        self.hold.is_some()
     }
 
     pub fn tick<D: Disk>(&mut self, node: &mut HostNode<D>) {

@@ -15,11 +15,12 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
     "statement_timestamp"[caller]() -> TimestampTz = caller.inputs()?.statement_time()?;
     // The time does not advance while a statement runs.
     "clock_timestamp"[caller]() -> TimestampTz, volatile = caller.inputs()?.statement_time()?;
-    "nextval"[caller](name: Text) -> Integer, volatile, changes_sequence = caller.inputs()?.next_value(to_change(name, caller)?)?;
+    "nextval"[caller](name: Text) -> Integer, volatile, changes_sequence =
+        caller.inputs()?.next_value(to_change(name, caller)?, caller.txn()?)?;
     "setval"[caller](name: Text, last: Integer) -> Integer, volatile, changes_sequence =
-        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true })?;
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true }, caller.txn()?)?;
     "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile, changes_sequence =
-        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used })?;
+        caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used }, caller.txn()?)?;
     "currval"[caller](name: Text) -> Integer, volatile =
         caller.inputs()?.current_value(Some(&to_use(name, &[Privilege::Usage, Privilege::Select], caller)?))?;
     "lastval"[caller]() -> Integer, volatile = caller.inputs()?.current_value(None)?;

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use super::describe;
 use crate::error::{Error, Failure, SqlState};
+use crate::settings::inputs::Inputs;
 use crate::settings::{Locking, Variables};
 use crate::syntax::ast::Statement;
 use engine_mvcc::locks::{Answer, Began, Lock, Mode, Request, Wanted};
@@ -209,7 +210,8 @@ impl Locker {
                 progress.grants += 1;
                 progress.known.escalates |= progress.grants > 3 && asked.len() > LARGE.get();
                 (progress.granted, progress.known.was_granted) = (asked, true);
-                if progress.stands(txn, is_alone, stale_before, store)? {
+                let has_stale_values = variables.inputs().is_some_and(Inputs::has_stale_values);
+                if progress.stands(txn, is_alone, stale_before, store)? && !has_stale_values {
                     return Ok(Next::Done);
                 }
             }

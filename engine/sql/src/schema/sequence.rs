@@ -4,6 +4,8 @@
 //! an embedded database *reserves* a block of values that way, and hands them out when the reservation is durable. So no
 //! value comes twice, and a crash leaves a gap. A clean shutdown returns what remains.
 //!
+//! `setval` marks its state. Each gateway that applies such a state gives up its block, so a later `nextval` follows it on every node.
+//!
 //! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation (`Wanted`).
 
 use std::collections::BTreeMap;
@@ -23,6 +25,9 @@ knob! {
     /// How many values are reserved at once, unless CACHE or a statement asks for more.
     BLOCK = "sql.sequence_block", 32, at least 1
 }
+
+/// The lower half of the author of a state that `setval` has made. An earlier release sees an ordinary author in it.
+const SETTER: u32 = u32::from_be_bytes(*b"setv");
 
 const STATE: Format = Format { what: "the state of a sequence", number: 1 };
 
@@ -94,6 +99,21 @@ pub struct Block {
     steps: Steps,
     position: Position,
     remaining: i128,
+    /// Where the gateway began to hand out consecutive values, and how many it has. Only these can come back.
+    start: Position,
+    taken: usize,
+    /// See [`Blocks::generations`].
+    generation: u64,
+}
+
+/// Consecutive values that a block has handed out.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Values {
+    pub first: i64,
+    /// At least 1.
+    pub count: usize,
+    pub steps: Steps,
+    pub generation: u64,
 }
 
 /// The blocks that the sessions of a gateway or a database share, by instance.
@@ -101,6 +121,8 @@ pub struct Block {
 #[doc(hidden)]
 pub struct Blocks {
     reserved: Latch<BTreeMap<u64, Block>>,
+    /// How often each sequence was set while this gateway ran.
+    generations: Latch<BTreeMap<u64, u64>>,
     /// Whether a block has only the values that its statement needs, see [`Blocks::ascend`].
     are_ascending: AtomicBool,
 }
@@ -121,6 +143,29 @@ impl Sequence {
             owner: None,
         }
     }
+
+    /// The value that follows a position.
+    pub(crate) fn after(&self, position: Position) -> Result<i64, Error> {
+        self.steps.after(position).ok_or_else(|| {
+            let message = format!("the sequence {:?} has reached its limit of {}", self.name, self.steps.ends().1);
+            Error::new(SqlState::SEQUENCE_LIMIT, message).with_hint("change the limit or the type with ALTER SEQUENCE")
+        })
+    }
+}
+
+impl Values {
+    fn nth(self, n: usize) -> i128 {
+        i128::from(self.first) + n as i128 * i128::from(self.steps.increment)
+    }
+
+    /// Those after the first `n`, if there are any.
+    pub fn skip(self, n: usize) -> Option<Self> {
+        (n < self.count).then(|| Self { first: self.nth(n) as i64, count: self.count - n, ..self })
+    }
+
+    pub fn is_followed_by(self, next: Self) -> bool {
+        self.nth(self.count) == i128::from(next.first) && (self.steps, self.generation) == (next.steps, next.generation)
+    }
 }
 
 impl Steps {
@@ -140,6 +185,10 @@ impl State {
         [&b"sequence/"[..], &instance.to_be_bytes()].concat()
     }
 
+    fn is_set(&self) -> bool {
+        self.author as u32 == SETTER
+    }
+
     /// `None` if nobody has used the sequence.
     #[doc(hidden)]
     pub fn read<S: Storage>(instance: u64, store: &Store<S>) -> Result<Option<Self>, mvcc::Error> {
@@ -147,12 +196,12 @@ impl State {
         Ok(bytes.map(|bytes| STATE.deserialize(&bytes)).transpose().map_err(storage::Error::from)?)
     }
 
-    /// Commits at a position, and stores the state if it has the next revision.
+    /// Commits at a position, and stores the state if it has the next revision. Returns whether it has.
     #[doc(hidden)]
-    pub fn apply<S: Storage>(&self, position: Version, store: &mut Store<S>) -> Result<(), mvcc::Error> {
+    pub fn apply<S: Storage>(&self, position: Version, store: &mut Store<S>) -> Result<bool, mvcc::Error> {
         let is_next = Self::read(self.instance, store)?.map_or(0, |old| old.revision + 1) == self.revision;
         let bytes = STATE.serialize(self).map_err(storage::Error::from)?;
-        store.commit(position, [], is_next.then(|| (Self::key(self.instance), Some(bytes))))
+        store.commit(position, [], is_next.then(|| (Self::key(self.instance), Some(bytes)))).map(|()| is_next)
     }
 }
 
@@ -177,44 +226,85 @@ impl Blocks {
         Ok(())
     }
 
-    pub fn take(&self, sequence: &Sequence) -> Option<i64> {
+    /// To be called for each state that is stored, before its block is [inserted](Self::insert).
+    pub fn follow(&self, stored: &State) {
+        if stored.is_set() {
+            self.reserved.write().remove(&stored.instance);
+            *self.generations.write().entry(stored.instance).or_default() += 1;
+        }
+    }
+
+    /// Gives up all blocks, because states were stored that [`follow`](Self::follow) has not seen.
+    pub fn forget(&self) {
+        self.reserved.write().clear();
+    }
+
+    fn generation(&self, instance: u64) -> u64 {
+        self.generations.read().get(&instance).copied().unwrap_or(0)
+    }
+
+    /// Whether nobody has set the sequence since these values were taken.
+    pub(crate) fn is_current(&self, instance: u64, values: &Values) -> bool {
+        self.generation(instance) == values.generation
+    }
+
+    /// Hands out one value. Also returns where the sequence stood before.
+    pub(crate) fn take(&self, sequence: &Sequence) -> Option<(Position, Values)> {
         let mut blocks = self.reserved.write();
         let block = blocks.get_mut(&sequence.instance).filter(|block| block.serves(sequence))?;
         let last = block.steps.after(block.position).expect("the block is within the limits");
-        (block.position, block.remaining) = (Position { last, is_used: true }, block.remaining - 1);
-        Some(last)
+        let before = std::mem::replace(&mut block.position, Position { last, is_used: true });
+        (block.remaining, block.taken) = (block.remaining - 1, block.taken + 1);
+        Some((before, Values { first: last, count: 1, steps: block.steps, generation: block.generation }))
+    }
+
+    /// Takes back values that nobody has seen, if they are the last ones that were handed out. Otherwise they become a gap.
+    pub(crate) fn give_back(&self, instance: u64, values: Values) {
+        let mut blocks = self.reserved.write();
+        let Some(block) = blocks.get_mut(&instance) else { return };
+        // In a cycle, the same value may have gone to somebody else since.
+        let is_same = (block.steps, block.generation) == (values.steps, values.generation) && !block.steps.cycles;
+        if is_same && values.count <= block.taken && i128::from(block.position.last) == values.nth(values.count - 1) {
+            (block.remaining, block.taken) = (block.remaining + values.count as i128, block.taken - values.count);
+            block.position = match block.taken {
+                0 => block.start,
+                _ => Position { last: values.first - values.steps.increment, is_used: true },
+            };
+        }
     }
 
     /// Gives up the present block, and works out the next one. `None` if another statement has reserved values meanwhile.
     pub fn plan(&self, wanted: &Wanted, stored: Option<State>, author: u64) -> Result<Option<Block>, Error> {
-        let Sequence { instance, steps, first, cache, ref name, .. } = wanted.sequence;
+        let Sequence { instance, steps, first, cache, .. } = wanted.sequence;
         let mut blocks = self.reserved.write();
         if wanted.position.is_none() && blocks.get(&instance).is_some_and(|block| block.serves(&wanted.sequence)) {
             return Ok(None);
         }
         // If nobody has reserved since, the rest of the old block need not become a gap.
-        let own = blocks.remove(&instance).filter(|block| Some(block.state) == stored).map(|block| block.position);
+        let own = blocks.remove(&instance).filter(|block| Some(block.state) == stored && wanted.position.is_none());
         let position = wanted
             .position
-            .or(own)
+            .or(own.map(|block| block.position))
             .or(stored.map(|state| state.position))
             .unwrap_or(Position { last: first, is_used: false });
+        let author = if wanted.position.is_some() { author >> 32 << 32 | u64::from(SETTER) } else { author };
         let state = State { instance, revision: stored.map_or(0, |state| state.revision + 1), author, position };
-        let mut block = Block { state, steps, position, remaining: 0 };
+        let (start, taken) = own.filter(|own| own.steps == steps).map_or((position, 0), |own| (own.start, own.taken));
+        let mut block = Block { state, steps, position, remaining: 0, start, taken, generation: 0 };
         if wanted.position.is_none() {
-            let next = i128::from(steps.after(position).ok_or_else(|| {
-                Error::new(
-                    SqlState::SEQUENCE_LIMIT,
-                    format!("the sequence {name:?} has reached its limit of {}", steps.ends().1),
-                )
-                .with_hint("change the limit or the type with ALTER SEQUENCE")
-            })?);
+            let next = i128::from(wanted.sequence.after(position)?);
             // Each run of a large statement gets much further than the one before.
             let least = if self.are_ascending.load(Ordering::Relaxed) { 1 } else { BLOCK.get() };
             let count = i128::from(cache).max(least.max(7 * wanted.used) as i128);
-            let increment = i128::from(steps.increment);
-            block.remaining = count.min((i128::from(steps.ends().1) - next) / increment + 1);
-            block.state.position = Position { last: (next + (block.remaining - 1) * increment) as i64, is_used: true };
+            let (increment, (from, to)) = (i128::from(steps.increment), steps.ends());
+            let [to_end, cycle] = [next, from.into()].map(|first| (i128::from(to) - first) / increment + 1);
+            // A statement that goes round a short cycle would otherwise run again for each round.
+            block.remaining = if steps.cycles && wanted.used as i128 >= cycle { count } else { count.min(to_end) };
+            let last = match block.remaining - to_end {
+                ..=0 => next + (block.remaining - 1) * increment,
+                beyond => i128::from(from) + (beyond - 1) % cycle * increment,
+            };
+            block.state.position = Position { last: last as i64, is_used: true };
         }
         Ok(Some(block))
     }
@@ -235,7 +325,8 @@ impl Blocks {
 
     /// Takes a block whose state is durable.
     pub fn insert(&self, block: Block) {
-        self.reserved.write().insert(block.state.instance, block);
+        let generation = self.generation(block.state.instance);
+        self.reserved.write().insert(block.state.instance, Block { generation, ..block });
     }
 
     /// Gives up all blocks. Returns the states that free their remaining values.
@@ -281,7 +372,7 @@ mod tests {
                 state.apply(store.applied() + 1, &mut store).unwrap();
             }
             blocks.insert(block);
-            values.extend(std::iter::from_fn(|| blocks.take(&wanted.sequence)));
+            values.extend(std::iter::from_fn(|| blocks.take(&wanted.sequence)).map(|(_, value)| value.first));
         }
         assert_eq!(values, (1..=70).collect::<Vec<_>>());
         let error = Blocks::default().plan(&wanted, State::read(7, &store).unwrap(), 3).unwrap_err();

@@ -1,23 +1,24 @@
 //! What the statements of a session take from outside: the time, random numbers, and values of sequences.
 //!
 //! Only the gateway computes these, and the log gets the finished rows. So replicas agree. A statement that runs again gets the
-//! same inputs again, so it leaves no gap in a sequence. Its notices and its changes of settings wait here for the session.
+//! same inputs again, also from [`sequences`]. Its notices and its changes of settings wait here for the session.
 
 mod checks;
+mod sequences;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
+use self::sequences::Sequences;
 use crate::cache::QueryCaches;
 use crate::cache::usage::{Ledger, StatementEnd};
 use crate::error::notice::Notice;
-use crate::error::{Error, Failure, SqlState};
+use crate::error::{Error, SqlState};
 use crate::names::SessionId;
 use crate::schema::Builder;
-use crate::schema::sequence::{Blocks, Position, Sequence, Wanted};
+use crate::schema::sequence::{Blocks, Sequence, Wanted};
 use crate::settings::inbox::Inbox;
 use crate::settings::learned::Learned;
 use crate::settings::meter::Meter;
@@ -25,7 +26,7 @@ use crate::settings::monitor::{Facts, Monitored, Used};
 use crate::settings::{Pending, ServerSettings};
 use crate::types::{Description, TimestampTz};
 use engine_base::latch::Latch;
-use engine_mvcc::{Time, Transaction, Version};
+use engine_mvcc::{Time, Version};
 
 /// The identity of all builds of automatic indexes. The catalog stores it.
 pub(crate) const AUTOMATIC_BUILDER: Builder = [u64::MAX; 3];
@@ -50,6 +51,10 @@ pub struct Inputs {
     /// Whether the statement has changed `draws`. Most do not, and need not take the latch.
     has_drawn: AtomicBool,
     draws: Latch<Draws>,
+    /// See [`Inputs::set_may_be_behind`].
+    may_be_behind: AtomicBool,
+    /// See [`Inputs::set_tables_are_locked`].
+    are_tables_locked: AtomicBool,
     is_in_transaction: AtomicBool,
     has_temporary: AtomicBool,
     /// Whether `description` has a value. Most statements then need not take its latch.
@@ -83,10 +88,7 @@ struct Draws {
     statements: u64,
     /// How many random numbers the present run has taken.
     randoms: u64,
-    /// By instance.
-    sequences: BTreeMap<u64, Calls>,
-    /// The instance of the last `nextval`.
-    last: Option<u64>,
+    sequences: Sequences,
     wanted: Option<Wanted>,
     maintenance: Option<Maintenance>,
     is_maintained: bool,
@@ -105,17 +107,6 @@ enum Maintenance {
     Vacuum,
     FullVacuum,
     Checkpoint,
-}
-
-/// The calls of one sequence.
-#[derive(Debug, Default)]
-struct Calls {
-    /// The result of `currval` before the statement.
-    before: Option<i64>,
-    /// Those of the statement, each with whether it was `setval`.
-    made: Vec<(Position, bool)>,
-    /// How many of them the present run has made.
-    next: usize,
 }
 
 /// Inputs are no settings, so they do not count in a comparison of these.
@@ -142,6 +133,8 @@ impl Inputs {
             times: [u64::MAX; 2].map(AtomicU64::new),
             has_drawn: AtomicBool::new(false),
             draws: Latch::default(),
+            may_be_behind: false.into(),
+            are_tables_locked: false.into(),
             is_in_transaction: false.into(),
             has_temporary: false.into(),
             is_described: false.into(),
@@ -184,6 +177,7 @@ impl Inputs {
             self.transaction_id.store(0, Relaxed);
         }
         self.is_in_transaction.store(is_in_transaction, Relaxed);
+        self.may_be_behind.store(false, Relaxed);
         self.meter.begin();
         self.is_counted.store(false, Relaxed);
         if self.has_facts.load(Relaxed)
@@ -201,10 +195,7 @@ impl Inputs {
             self.has_drawn.store(false, Relaxed);
             (draws.statements, draws.randoms, draws.wanted) = (draws.statements + 1, 0, None);
             (draws.is_maintained, draws.builder) = (false, None);
-            draws
-                .sequences
-                .values_mut()
-                .for_each(|calls| *calls = Calls { before: calls.current(), ..Calls::default() });
+            draws.sequences.begin();
         }
         if should_check!("a statement inherits nothing from the one before") {
             self.check_new_statement();
@@ -219,7 +210,7 @@ impl Inputs {
         if self.has_drawn.load(Relaxed) {
             let draws = &mut *self.draws.write();
             (draws.randoms, draws.wanted) = (0, None);
-            draws.sequences.values_mut().for_each(|calls| calls.next = 0);
+            draws.sequences.rewind(&self.blocks);
         }
         if should_check!("a statement that runs again gets the same inputs") {
             self.check_new_run();
@@ -385,11 +376,6 @@ impl Inputs {
         if self.has_drawn.load(Relaxed) { std::mem::take(list(&mut self.draws.write())) } else { Vec::new() }
     }
 
-    /// Where a sequence stands, without the values that this gateway has reserved and not used.
-    pub fn position(&self, sequence: &Sequence, txn: &dyn Transaction) -> Result<Position, Failure> {
-        self.blocks.position(sequence, txn)
-    }
-
     pub fn transaction_time(&self) -> Result<TimestampTz, Error> {
         time(&self.times[0])
     }
@@ -423,57 +409,13 @@ impl Inputs {
         self.draw(|draws| {
             if self.transaction_id.load(Relaxed) == 0 {
                 let sequence = Sequence::of_transaction_ids();
-                let Some(id) = self.blocks.take(&sequence) else {
+                let Some((_, id)) = self.blocks.take(&sequence) else {
                     draws.wanted = Some(Wanted { sequence, position: None, used: 0 });
                     return Err(Error::new(SqlState::SEQUENCE_FIRST, "the transaction needs an id"));
                 };
-                self.transaction_id.store(id, Relaxed);
+                self.transaction_id.store(id.first, Relaxed);
             }
             Ok(self.transaction_id.load(Relaxed))
-        })
-    }
-
-    /// `nextval`.
-    pub fn next_value(&self, sequence: Sequence) -> Result<i64, Error> {
-        self.call(sequence, None)
-    }
-
-    /// `setval`.
-    pub fn set_value(&self, sequence: Sequence, position: Position) -> Result<i64, Error> {
-        let (last, min, max) = (position.last, sequence.steps.min, sequence.steps.max);
-        if !(min..=max).contains(&last) {
-            let message =
-                format!("{last} is outside of the sequence {:?}, which goes from {min} to {max}", sequence.name);
-            return Err(Error::new(SqlState::NUMERIC_OUT_OF_RANGE, message));
-        }
-        self.call(sequence, Some(position))
-    }
-
-    fn call(&self, sequence: Sequence, position: Option<Position>) -> Result<i64, Error> {
-        self.draw(|draws| {
-            let (instance, sets) = (sequence.instance, position.is_some());
-            let calls = draws.sequences.entry(instance).or_default();
-            if calls.made.get(calls.next).is_none_or(|(made, has_set)| has_set.then_some(*made) != position) {
-                calls.made.truncate(calls.next);
-                let Some(last) = (!sets).then(|| self.blocks.take(&sequence)).flatten() else {
-                    draws.wanted = Some(Wanted { sequence, position, used: calls.next });
-                    return Err(Error::new(SqlState::SEQUENCE_FIRST, "the statement needs a sequence"));
-                };
-                calls.made.push((Position { last, is_used: true }, false));
-            }
-            draws.last = if sets { draws.last } else { Some(instance) };
-            calls.next += 1;
-            Ok(calls.made[calls.next - 1].0.last)
-        })
-    }
-
-    /// `currval` of a sequence, or `lastval`.
-    pub fn current_value(&self, sequence: Option<&Sequence>) -> Result<i64, Error> {
-        let draws = self.draws.read();
-        let instance = sequence.map(|sequence| sequence.instance).or(draws.last);
-        instance.and_then(|instance| draws.sequences.get(&instance)?.current()).ok_or_else(|| {
-            Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "this session has not used the sequence yet")
-                .with_hint("call nextval first")
         })
     }
 
@@ -520,25 +462,6 @@ impl Inputs {
     /// The identity of a statement that may take steps.
     pub(crate) fn builder(&self) -> Option<Builder> {
         self.draws.read().builder
-    }
-
-    /// What the statement has stopped for.
-    pub fn wanted(&self) -> Option<Wanted> {
-        self.draws.read().wanted.clone()
-    }
-
-    /// Notes that what the statement has wanted is durable.
-    pub fn grant(&self, wanted: &Wanted) {
-        self.draw(|draws| {
-            draws.sequences.entry(wanted.sequence.instance).or_default().made.extend(wanted.position.zip(Some(true)));
-        });
-    }
-}
-
-impl Calls {
-    fn current(&self) -> Option<i64> {
-        let last = self.made[..self.next].iter().rfind(|(position, _)| position.is_used);
-        last.map(|(position, _)| position.last).or(self.before)
     }
 }
 

@@ -45,9 +45,8 @@ impl LockWait {
         self.deadline.as_ref().is_some_and(|(tick, _)| (1..now).contains(tick))
     }
 
-    /// Lets the wait end with the next tick.
-    pub fn cancel(&mut self) {
-        self.end_with(sql::Error::new(sql::SqlState::QUERY_CANCELED, "the statement was cancelled"));
+    pub fn into_statement(self) -> Done {
+        self.done
     }
 
     /// Lets the wait fail with the next tick.
@@ -69,10 +68,7 @@ impl Gateway {
     pub(in crate::node) fn wait_for_locks(&mut self, done: Done, request: Request) {
         let (client, variables) = (done.client, &done.variables);
         self.journal.gateway(|| GatewayEvent::Waits { client, limit_ms: variables.longest_wait() });
-        let for_wait = variables.longest_wait().map(|ms| (self.tick_after(ms), variables.waited_too_long()));
-        // The statement has used some of its time already.
-        let for_statement = self.deadline(variables).map(|tick| (tick, variables.options().settings.timed_out()));
-        let deadline = for_wait.into_iter().chain(for_statement).min_by_key(|(tick, _)| *tick);
+        let deadline = variables.longest_wait().map(|ms| (self.tick_after(ms), variables.waited_too_long()));
         let call = self.call(client, Call::Table(request));
         self.session(client).waiting = Waiting::Locks(Box::new(LockWait { done, call, deadline }));
     }

@@ -27,6 +27,7 @@ mod staged_elections;
 mod staging;
 mod temporary;
 mod tuning;
+mod waits;
 
 use cluster::Cluster;
 

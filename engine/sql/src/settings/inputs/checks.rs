@@ -22,14 +22,14 @@ impl Inputs {
         assert!(draws.settings.is_empty(), "a run inherits settings: {draws:?}");
         assert!(draws.notices.is_empty(), "a run inherits notices: {draws:?}");
         assert!(draws.wanted.is_none(), "a run inherits a request for a sequence: {draws:?}");
-        assert!(draws.sequences.values().all(|calls| calls.next == 0), "a run skips values of a sequence: {draws:?}");
+        assert!(draws.sequences.is_at_start_of_run(), "a run skips values of a sequence: {draws:?}");
         assert_eq!(draws.randoms, 0, "a run skips random numbers");
     }
 
     pub(super) fn check_new_statement(&self) {
         self.check_new_run();
         let draws = &*self.draws.read();
-        assert!(draws.sequences.values().all(|calls| calls.made.is_empty()), "a sequence would repeat: {draws:?}");
+        assert!(draws.sequences.is_at_start_of_statement(), "a sequence would repeat: {draws:?}");
         assert!(draws.builder.is_none(), "a statement inherits the build of an index: {draws:?}");
         assert!(!draws.is_maintained, "a statement inherits a VACUUM: {draws:?}");
     }

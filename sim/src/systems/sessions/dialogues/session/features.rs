@@ -249,6 +249,7 @@ impl Mix {
             Feature::AdvisoryLocks => Statement::Advisory(Advisory::draw(scene)),
             Feature::Sequences if scene.one_in(2) => Statement::NextValue,
             Feature::Sequences if scene.one_in(3) => Statement::SetValue(1 + scene.below(40)),
+            Feature::Sequences if scene.one_in(3) => Statement::SkipValues(1 + scene.below(40)),
             Feature::Sequences => Statement::CurrentValue,
             Feature::Routines => Statement::Routine(Routine::draw(scene, self, session)),
             Feature::Constraints => Statement::Deferred(Deferred::draw(scene, session.slot)),

@@ -23,6 +23,8 @@ pub enum Statement {
     Routine(Routine),
     NextValue,
     SetValue(usize),
+    /// Sets the sequence by what the same statement has read of it.
+    SkipValues(usize),
     CurrentValue,
     /// Writes the row that the observer will write next.
     Contend,
@@ -44,6 +46,9 @@ impl Statement {
             Self::Deferred(deferred) => deferred.sql(),
             Self::Routine(routine) => routine.sql(),
             Self::NextValue => "SELECT nextval('public.numbers')".into(),
+            Self::SkipValues(count) => format!(
+                "SELECT setval('public.numbers', CASE WHEN is_called THEN last_value ELSE 0 END + {count}) FROM public.numbers"
+            ),
             Self::SetValue(value) => format!("SELECT setval('public.numbers', {value})"),
             Self::CurrentValue => "SELECT currval('public.numbers')".into(),
             Self::Contend => CONTEND.into(),
@@ -95,9 +100,13 @@ impl Model {
             Statement::Advisory(advisory) => self.advisory(*advisory),
             Statement::Deferred(deferred) => self.deferred(*deferred),
             Statement::Routine(routine) => self.routine(routine),
-            Statement::NextValue | Statement::SetValue(_) => {
+            Statement::NextValue | Statement::SetValue(_) | Statement::SkipValues(_) => {
                 self.check_writable()?;
-                self.sequence = if let Statement::SetValue(value) = statement { *value } else { self.sequence + 1 };
+                self.sequence = match statement {
+                    Statement::SetValue(value) => *value,
+                    Statement::SkipValues(count) => self.sequence + count,
+                    _ => self.sequence + 1,
+                };
                 self.session.sequence_value = Some(self.sequence);
                 Ok(self.select([self.sequence]))
             }
