@@ -226,6 +226,8 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     fn submit(&mut self, call: Call) -> Result<(), Error> {
         self.tell_time();
         self.follow_handover();
+        // A tick would come too late for the first statement after ALTER SYSTEM.
+        self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
         Ok(call.submit(&mut self.node)?)
     }
 

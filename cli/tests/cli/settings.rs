@@ -201,3 +201,16 @@ fn the_shell_shows_notifications_and_has_no_settings_of_a_server() {
     assert!(said.contains(r#"NOTIFICATION:  "hi" on the channel "c""#), "{said}");
     assert!(said.contains("ALTER SYSTEM without a server is not supported"), "{said}");
 }
+
+#[tokio::test]
+async fn a_limit_on_the_data_holds_for_the_very_next_commit() {
+    let place = tempfile::tempdir().unwrap();
+    let server = Server::start(place.path(), "").await;
+    server.run("CREATE TABLE notes AS SELECT repeat(md5(g::text), 100) FROM generate_series(1, 400) g").await.unwrap();
+    for _ in 0..5 {
+        server.run("ALTER SYSTEM SET max_data_size = '1MB'").await.unwrap();
+        assert_eq!(server.run("INSERT INTO notes VALUES ('more')").await, Err(SqlState::DISK_FULL));
+        server.run("ALTER SYSTEM RESET max_data_size").await.unwrap();
+        server.run("INSERT INTO notes VALUES ('more')").await.unwrap();
+    }
+}
