@@ -31,7 +31,7 @@ pub fn run(Arguments { from, to, keys }: &Arguments, plugins: &Plugins) -> anyho
     }
     let copied = copy::store(from, to, STORE, Settings::default(), &keys.read()?, plugins)?;
     let Rescued { stored, applied, logged, time, .. } =
-        directory::rescue_on(&copied.source, copied.target, to, copied.new)?;
+        directory::rescue_on(&copied.source, copied.target, to, copied.new, server::hosting::time())?;
     let out = &mut io::stdout();
     writeln!(
         out,

@@ -99,7 +99,7 @@ fn restore(
             |store| Ok(reader.load(store, |keys| progress.advance(keys))?),
         )?;
     // There is no log, so the node has just what its store has.
-    directory::rescue_on(&files, files.clone(), to, store)?;
+    directory::rescue_on(&files, files.clone(), to, store, server::hosting::time())?;
     Ok(())
 }
 

@@ -254,11 +254,17 @@ pub(crate) fn start_dry(
 }
 
 /// Completes the new disk `to` as a node, which `path` names in errors. `store` is its store, a copy of the one on `from`. It
-/// gets what is left of the log on `from`, which does not change.
-pub fn rescue_on<D: Disk>(from: &D, to: D, path: &Path, store: impl Storage) -> Result<Rescued, crate::Error> {
+/// gets what is left of the log on `from`, which does not change. `now` is in milliseconds since 1970.
+pub fn rescue_on<D: Disk>(
+    from: &D,
+    to: D,
+    path: &Path,
+    store: impl Storage,
+    now: u64,
+) -> Result<Rescued, crate::Error> {
     let target = Place { disk: to, path: path.into() };
     // The numbers of transactions do not depend on terms, because each start has its own ids of clients.
-    let rescued = node::rescue(from, &target.disk, store, |_| 0)?;
+    let rescued = node::rescue_at(Some(now), from, &target.disk, store, |_| 0)?;
     target.write(&Description::new(NonZero::<NodeId>::MIN, None))?;
     Ok(rescued)
 }

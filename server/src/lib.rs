@@ -62,6 +62,6 @@ pub mod hosting {
     pub use crate::observe::{LOG, LogQueue, MetricsPort};
     pub use crate::observer::Observer;
     pub use crate::process::{Listeners, Process};
-    pub use crate::runtime::real::keep_alive;
+    pub use crate::runtime::real::{keep_alive, time};
     pub use crate::runtime::{Listener, Origin, Runtime, Socket, Task};
 }

@@ -88,7 +88,7 @@ pub use parsed::Parsed;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use quarantine::ReplicaState;
 pub use repair::{Freshness, Repair, format, format_joining};
-pub use rescue::{Rescued, rescue};
+pub use rescue::{Rescued, rescue, rescue_at};
 pub use retention::Retention;
 pub use roster::{Roster, RosterChange};
 pub use signals::Signal;

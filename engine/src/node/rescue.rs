@@ -6,11 +6,12 @@
 use std::sync::Arc;
 
 use super::repair::DIR;
-use super::{Error, Machine};
+use super::{Command, Error, Machine};
 use crate::disk::Disk;
 use crate::mvcc::{Store, Time};
-use crate::raft::{Base, Entry, HardState, Index, Log, Payload, Term};
-use crate::storage::Storage;
+use crate::raft::{Base, Entry, HardState, Index, Log, Opened, Payload, Term};
+use crate::sql::sequence::State;
+use crate::storage::{self, Storage};
 
 /// What a [`rescue()`] has kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +38,18 @@ pub fn rescue<D: Disk>(
     store: impl Storage,
     term_of: impl Fn(u64) -> Term,
 ) -> Result<Rescued, Error> {
+    rescue_at(None, from, to, store, term_of)
+}
+
+/// Like [`rescue()`]. With the present time, the new node also skips the ids of transactions that the old one may have given out in
+/// the entries that are lost.
+pub fn rescue_at<D: Disk>(
+    now: Option<Time>,
+    from: &D,
+    to: &impl Disk,
+    store: impl Storage,
+    term_of: impl Fn(u64) -> Term,
+) -> Result<Rescued, Error> {
     let salvaged = Log::salvage(from, DIR)?;
     let mut machine = Machine::new(Store::new(store)?, u64::MAX);
     machine.load()?;
@@ -44,6 +57,7 @@ pub fn rescue<D: Disk>(
     while let Some(entry) = salvaged.entries.get(&(machine.applied() + 1)) {
         machine.apply(entry)?;
     }
+    let skipped = now.map(|now| State::after_lost_transaction_ids(&machine.store(), now)).transpose()?;
     machine.flush()?;
     machine.replace(|store| store.storage_mut().close())?;
     let terms = machine.records(0, usize::MAX)?.into_iter().map(|(_, transaction)| term_of(transaction));
@@ -52,6 +66,15 @@ pub fn rescue<D: Disk>(
     let payload = Payload::Base(Arc::new(Base { members: None, reinstated: [].into() }));
     let base = (applied > 0).then_some(Entry { index: applied, term, payload });
     Log::format_from(to.clone(), DIR, HardState { term, ..HardState::default() }, base.as_ref())?;
+    if let Some(state) = skipped {
+        let payload = Payload::Command(Command::Sequence(state).encode().map_err(storage::Error::from)?);
+        let mut log = match Log::open(to.clone(), DIR)? {
+            Opened::Whole(log, _) => log,
+            Opened::Lost(_, error) => return Err(error.into()),
+        };
+        log.append(None, &[Entry { index: applied + 1, term, payload }])?;
+        log.sync()?;
+    }
     let store = machine.store();
     let time = store.era().clock_time(store.time());
     Ok(Rescued { stored, applied, logged: salvaged.last_index, time })

@@ -17,7 +17,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
 use crate::types::DataType;
 use engine_base::latch::Latch;
-use engine_mvcc::{self as mvcc, Store, Version};
+use engine_mvcc::{self as mvcc, Store, Time, Version};
 use engine_storage::encoding::value::Format;
 use engine_storage::{self as storage, Storage};
 
@@ -194,6 +194,16 @@ impl State {
     pub fn read<S: Storage>(instance: u64, store: &Store<S>) -> Result<Option<Self>, mvcc::Error> {
         let bytes = store.get_meta(&Self::key(instance))?;
         Ok(bytes.map(|bytes| STATE.deserialize(&bytes)).transpose().map_err(storage::Error::from)?)
+    }
+
+    /// The next state of the transaction ids in a copy of a store, whose original may have gone on until `now`. The ids continue with
+    /// the microseconds since 1970, which no database has caught up with. Where the clock is behind, they still skip 2³².
+    #[doc(hidden)]
+    pub fn after_lost_transaction_ids<S: Storage>(store: &Store<S>, now: Time) -> Result<Self, mvcc::Error> {
+        let instance = Sequence::of_transaction_ids().instance;
+        let (revision, last) = Self::read(instance, store)?.map_or((0, 0), |old| (old.revision + 1, old.position.last));
+        let last = last.saturating_add(1 << 32).max(i64::try_from(now.saturating_mul(1000)).unwrap_or(0));
+        Ok(Self { instance, revision, author: 0, position: Position { last, is_used: true } })
     }
 
     /// Commits at a position, and stores the state if it has the next revision. Returns whether it has.

@@ -3,6 +3,7 @@
 use super::cluster::{Cluster, open_store};
 use super::repair::{execute, filled};
 use super::snapshots::{compact, digest, pass};
+use super::waits::Client;
 use crate::disk::MemDisk;
 use crate::node::{self, Backup, BackupError, BackupReader, BackupStep, Freshness, RestoreError};
 use crate::raft::NodeId;
@@ -176,4 +177,24 @@ fn a_part_is_valid_only_in_its_place() {
     assert!(refuses(&|parts| _ = parts.remove(2)));
     assert!(refuses(&|parts| parts.insert(2, own[2].clone())));
     assert!(refuses(&|parts| parts[2].clone_from(&other[2])));
+}
+
+#[test]
+fn a_restored_node_gives_out_no_id_of_a_transaction_again() {
+    let mut cluster = filled(1);
+    let backup = begin(&cluster, 1, false);
+    let file = parts(&mut cluster, 1, backup).unwrap().concat();
+    let id = |cluster: &mut Cluster| Client::new(cluster, 1).run(cluster, "SELECT txid_current()");
+    assert_eq!(id(&mut cluster), "1");
+    for (now, wanted) in [(0, (1_u64 << 32) + 1), (1_800_000_000_000, 1_800_000_000_000_001)] {
+        let mut cluster = Cluster::new(1);
+        let disk = MemDisk::new();
+        let store = || open_store(&disk)(Freshness::Kept).unwrap();
+        BackupReader::new(&file[..]).unwrap().load(store(), |_| {}).unwrap();
+        node::rescue_at(Some(now), &disk, &disk, store(), |_| 0).unwrap();
+        *cluster.disk(1) = disk;
+        cluster.start(1);
+        cluster.elect();
+        assert_eq!(id(&mut cluster), wanted.to_string());
+    }
 }

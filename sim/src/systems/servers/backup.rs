@@ -31,7 +31,7 @@ pub(super) async fn restore(world: &World, machine: &Machine) -> Result<Rc<Machi
         return Err(BackupError::NotTaken("no machine is left for it".into()));
     }
     let guest = world.add_machine(true);
-    load(&file, &guest).map_err(|error| BackupError::NotRestored(format!("{error:#}")))?;
+    load(&file, &guest, world.runtime.time()).map_err(|error| BackupError::NotRestored(format!("{error:#}")))?;
     Ok(guest)
 }
 
@@ -45,10 +45,10 @@ async fn take(world: &World, machine: &Machine) -> anyhow::Result<Vec<u8>> {
     Ok(file)
 }
 
-fn load(file: &[u8], guest: &Machine) -> anyhow::Result<()> {
+fn load(file: &[u8], guest: &Machine, now: u64) -> anyhow::Result<()> {
     let files = guest.unlock()?;
     let store = guest.store.get();
     BackupReader::new(file)?.load(store.open(&files)?, |_| {})?;
-    server::directory::rescue_on(&files, files.clone(), "restored".as_ref(), store.open(&files)?)?;
+    server::directory::rescue_on(&files, files.clone(), "restored".as_ref(), store.open(&files)?, now)?;
     Ok(())
 }
