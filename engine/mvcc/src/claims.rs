@@ -294,10 +294,11 @@ impl Claims {
         if others.any(|((), other)| other.end.is_none()) { Obstacle::Key } else { Obstacle::Range }
     }
 
-    /// The rows and index entries that the present run has added to the validated reads. Unlike locks, these never escalate.
+    /// The rows and index entries that the present run has added to the validated reads, or their whole table if they are many.
     #[doc(hidden)]
     pub fn validated_rows(&self) -> impl Iterator<Item = &Lock> {
-        self.reads.iter().skip(self.attempt.start.reads).filter(|read| read.end.is_none() && space::is_data(&read.key))
+        let added = self.reads.iter().skip(self.attempt.start.reads).filter(|read| space::is_data(&read.key));
+        added.filter(|read| read.end.is_none() || space::is_all_data(read, &read.key))
     }
 
     /// Lets the commit validate a key that is locked in a mode.

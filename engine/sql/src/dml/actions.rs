@@ -41,6 +41,8 @@ pub(super) fn round(gone: &Gone<'_>, writing: &mut Writing<'_>) -> Result<()> {
             target: None,
             defaults: BTreeMap::new(),
             rows: BTreeMap::new(),
+            events: Vec::new(),
+            columns: BTreeSet::new(),
             room: if gone.may_exchange_keys() { usize::MAX } else { PORTION },
             size: 0,
             memory: writing.environment.reservation(),
@@ -60,11 +62,14 @@ pub(super) fn round(gone: &Gone<'_>, writing: &mut Writing<'_>) -> Result<()> {
 /// free a unique value that another one needs.
 struct Consequences<'c> {
     child: &'c Arc<Table>,
-    /// The child with its constraints. Bound only if some row changes.
+    /// The child with its constraints. Bound only if some row changes, or a statement trigger may fire.
     target: Option<Target>,
     /// The defaults that SET DEFAULT has needed, by column.
     defaults: BTreeMap<usize, Expr>,
     rows: BTreeMap<RowKey, Consequence>,
+    /// What the actions since the last write do, and the columns that they assign. Statement triggers fire even if they find no row.
+    events: Vec<Event>,
+    columns: BTreeSet<usize>,
     /// `rows` are written when their `size` exceeds this.
     room: usize,
     size: usize,
@@ -112,6 +117,16 @@ impl Consequences<'_> {
             return writing.references.refuse(parent, child, position, is_strict, values);
         }
         writing.checkpoint()?;
+        if child.extras.triggers.iter().any(|trigger| !trigger.is_for_each_row && !trigger.is_disabled) {
+            let event = if action == Action::Cascade && after.is_none() { Event::Delete } else { Event::Update };
+            if !self.events.contains(&event) {
+                self.events.push(event);
+            }
+            self.columns.extend(key.columns.iter().filter(|_| event == Event::Update));
+            if self.target.is_none() {
+                self.target = Some(target_of(child, writing)?);
+            }
+        }
         let mut found = referring(child, key, &values, writing)?;
         // A portion may end among these rows only if it has no others. Another key could have changed one of the rest.
         if !self.rows.is_empty() && self.size + found.size() > self.room {
@@ -179,12 +194,12 @@ impl Consequences<'_> {
 
     /// Writes the changes that it has collected.
     fn write(&mut self, writing: &mut Writing<'_>) -> Result<()> {
-        let Some(target) = self.target.as_ref().filter(|_| !self.rows.is_empty()) else { return Ok(()) };
-        let (child, rows) = (self.child, std::mem::take(&mut self.rows));
-        let columns: BTreeSet<usize> = rows.values().flat_map(|row| &row.assigned).copied().collect();
-        let columns = Vec::from_iter(columns);
+        let Some(target) = self.target.as_ref() else { return Ok(()) };
+        let (child, rows, events) = (self.child, std::mem::take(&mut self.rows), std::mem::take(&mut self.events));
+        self.columns.extend(rows.values().flat_map(|row| &row.assigned));
+        let columns = Vec::from_iter(std::mem::take(&mut self.columns));
         for event in [Event::Update, Event::Delete] {
-            if rows.values().any(|row| row.new.is_some() == (event == Event::Update)) {
+            if events.contains(&event) || rows.values().any(|row| row.new.is_some() == (event == Event::Update)) {
                 writing.begin(target, event, &columns)?;
             }
         }

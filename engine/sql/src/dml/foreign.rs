@@ -16,10 +16,12 @@ use crate::cache::usage::Ledger;
 use crate::catalog::Catalog;
 use crate::error::{Error, Failure, Field, SqlState};
 use crate::executor::{self, Backlog, Room};
+use crate::locking::{claim_referenced, claim_row, unclaimed};
 use crate::names::QualifiedName;
 use crate::schema::keys::{RowKey, encode_into};
-use crate::schema::{ForeignKey, Row, Table};
+use crate::schema::{ForeignKey, Index, Row, Table};
 use crate::types::Value;
+use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
 
 type Result<T> = std::result::Result<T, Failure>;
@@ -237,6 +239,7 @@ impl Check<'_> {
                 for part in self.values.parts() {
                     for values in distinct(&part?) {
                         writing.checkpoint()?;
+                        claim_parent(&parent, &key.referenced, values, writing.txn)?;
                         if dangles(table, key, &parent, values, is_deferred, writing.txn)? {
                             let error = |txn: &dyn Transaction| {
                                 Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))
@@ -249,6 +252,22 @@ impl Check<'_> {
         }
         violations.note(writing)
     }
+}
+
+/// Claims what FOR KEY SHARE would on the row that a new reference names. [`has_key`] claims only the key that it looks for, which
+/// may be an index entry. But a transaction that locks the row itself expects to keep new references away.
+fn claim_parent(parent: &Table, columns: &[usize], values: &[Value], txn: &mut dyn Transaction) -> Result<()> {
+    if !claim_referenced(txn, parent) || has_columns(&parent.primary_key, columns) {
+        return Ok(());
+    }
+    if let Some(index) = unique_index(parent, columns)
+        && let Some(entry) = constraint_key(parent, columns, values)?
+        // The lock of `has_key` protects this read.
+        && let Some(value) = unclaimed(txn, |txn| txn.get(&entry, Read::Data))?
+    {
+        claim_row(txn, &parent.row_key(&parent.index_row_key(index, &entry, &value)?), Mode::FOR_KEY_SHARE);
+    }
+    Ok(())
 }
 
 /// Each list of values once, in the order of keys, in which lookups are fastest.
@@ -347,19 +366,25 @@ pub(crate) fn constraint_key(table: &Table, columns: &[usize], values: &[Value])
     for (&column, value) in columns.iter().zip(values) {
         row[column] = value.clone();
     }
-    let same = |others: &[usize]| others.len() == columns.len() && others.iter().all(|other| columns.contains(other));
-    if !table.primary_key.is_empty() && same(&table.primary_key) {
+    if !table.primary_key.is_empty() && has_columns(&table.primary_key, columns) {
         return Ok(Some(table.row_key(&RowKey::of(table, &row))));
     }
-    for index in table.indexes.iter().filter(|index| table.is_key(index)) {
-        let by: Vec<usize> = index.columns.iter().map(|by| by.column).collect();
-        if same(&by) {
-            let (key, _) = table.index_entry(index, &row, &RowKey::number(&[]));
-            return Ok(Some(key));
-        }
+    if let Some(index) = unique_index(table, columns) {
+        let (key, _) = table.index_entry(index, &row, &RowKey::number(&[]));
+        return Ok(Some(key));
     }
     let message = format!("a foreign key refers to columns of table {:?} that are no key", table.qualified_name());
     Err(Error::new(SqlState::INTERNAL_ERROR, message).into())
+}
+
+/// Whether a key consists of these columns, in any order.
+fn has_columns(key: &[usize], columns: &[usize]) -> bool {
+    key.len() == columns.len() && key.iter().all(|column| columns.contains(column))
+}
+
+fn unique_index<'t>(table: &'t Table, columns: &[usize]) -> Option<&'t Index> {
+    let mut keys = table.indexes.iter().filter(|index| table.is_key(index));
+    keys.find(|index| has_columns(&index.columns.iter().map(|by| by.column).collect::<Vec<_>>(), columns))
 }
 
 /// One of the rows of [`matching`], counted from 0.

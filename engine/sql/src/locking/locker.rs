@@ -374,10 +374,11 @@ impl Progress {
     fn check_unchanged<S: Storage>(&self, txn: &Txn, store: &Store<S>) -> Result<(), Failure> {
         let (snapshot, claims) = (txn.snapshot(), txn.claims().filter(|claims| claims.attempt.has_escalated));
         let granted = self.granted.iter().filter(|lock| lock.end.is_none() && space::is_data(&lock.key));
-        for Lock { key, mode, .. } in granted.chain(claims.iter().flat_map(|claims| claims.validated_rows())) {
-            let changed = match *mode {
-                Mode::FOR_KEY_SHARE => store.removed_since(key, snapshot)?,
-                _ => store.latest_version(key)?.filter(|version| *version > snapshot),
+        for Lock { key, end, mode } in granted.chain(claims.iter().flat_map(|claims| claims.validated_rows())) {
+            let changed = match (end, *mode) {
+                (Some(end), _) => store.changed_since(&(Included(key.to_vec()), Excluded(end.to_vec())), snapshot)?,
+                (None, Mode::FOR_KEY_SHARE) => store.removed_since(key, snapshot)?,
+                (None, _) => store.latest_version(key)?.filter(|version| *version > snapshot),
             };
             if let Some(version) = changed {
                 let message =

@@ -53,8 +53,13 @@ pub(crate) fn claim_table(txn: &dyn Transaction, table: &Table, mode: Mode) {
     }
 }
 
-/// Claims a row that the statement is about to change, if the transaction takes implicit locks. The lock stays if the change is
-/// not made.
+/// Claims the parent table of a foreign key. Returns false if the transaction takes no implicit locks.
+pub(crate) fn claim_referenced(txn: &dyn Transaction, table: &Table) -> bool {
+    let claims = txn.claims().filter(|claims| claims.implicit);
+    claims.map(|mut claims| claims.claim(&object_key(&table.name), Mode::RowShare)).is_some()
+}
+
+/// Claims a row that the statement may not write in the end, if the transaction takes implicit locks.
 pub(crate) fn claim_row(txn: &dyn Transaction, row_key: &[u8], mode: Mode) {
     if let Some(mut claims) = txn.claims().filter(|claims| claims.implicit) {
         claims.claim(row_key, mode);

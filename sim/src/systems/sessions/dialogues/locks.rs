@@ -35,8 +35,7 @@ const STATEMENTS: [(&str, usize, Option<usize>); 15] = [
     ("INSERT INTO @ VALUES (#, 0) ON CONFLICT (n) DO UPDATE SET v = 7 WHERE false", ROW_EXCLUSIVE, Some(2)),
     ("INSERT INTO @ VALUES (#, 0) ON CONFLICT (n) DO UPDATE SET n = 7 WHERE false", ROW_EXCLUSIVE, Some(3)),
     ("MERGE INTO @ USING (VALUES (#)) AS s (m) ON n = m WHEN MATCHED THEN UPDATE SET v = 8", ROW_EXCLUSIVE, Some(2)),
-    // PostgreSQL has ROW SHARE here.
-    ("INSERT INTO @_child VALUES (#)", 0, Some(0)),
+    ("INSERT INTO @_child VALUES (#)", ROW_SHARE, Some(0)),
     ("TRUNCATE @ CASCADE", ACCESS_EXCLUSIVE, None),
     ("ALTER TABLE @ ADD w int", ACCESS_EXCLUSIVE, None),
     ("ALTER TABLE @ ALTER v SET DEFAULT 1", ACCESS_EXCLUSIVE, None),

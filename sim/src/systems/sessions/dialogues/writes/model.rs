@@ -213,13 +213,25 @@ impl State {
     }
 
     fn enforce(&mut self, key: ForeignKey) -> Outcome {
+        // An action fires the statement triggers of the child even if it finds no row.
+        for [old, new] in self.progress.changes[PARENT].clone() {
+            let values = |row: Row| key.columns.iter().map(|&[_, at]| row[at]).collect::<Option<Vec<_>>>();
+            if old.and_then(values).is_none_or(|lost| new.and_then(values) == Some(lost)) {
+                continue;
+            }
+            let event = match if new.is_some() { key.on_update } else { key.on_delete } {
+                Action::None | Action::Restrict => continue,
+                Action::Cascade if new.is_none() => Event::Delete,
+                _ => Event::Update,
+            };
+            self.begin(CHILD, event, [0, 1, 2].map(|at| key.columns.iter().any(|&[own, _]| own == at)))?;
+        }
         let mut changes = Vec::new();
         for child in self.tables[CHILD].clone() {
             assume(self.losses(key, child).count() <= 1)?;
             let Some((action, parent)) = self.losses(key, child).next() else { continue };
-            let (mut new, mut assigned) = (child, Columns::default());
+            let mut new = child;
             for &[own, referenced] in key.columns {
-                assigned[own] = true;
                 new[own] = match (action, parent) {
                     (Action::Cascade, Some(parent)) => parent[referenced],
                     (Action::SetDefault, _) => DEFAULTS[own],
@@ -231,7 +243,6 @@ impl State {
                 (Action::Cascade, None) => [Some(child), None],
                 _ => [Some(child), Some(new)],
             };
-            self.begin(CHILD, Event::of(change), assigned)?;
             changes.push(change);
         }
         self.write(CHILD, &changes)?;
