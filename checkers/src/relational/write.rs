@@ -214,7 +214,7 @@ impl Run {
             }
             // UPDATE would take any one of several partners.
             require(set.is_none() || partners.len() <= 1)?;
-            chosen.extend(partners.first().map(|other| (id, old, *other)));
+            chosen.extend(partners.into_iter().map(|other| (id, old, other)));
         }
         if let Some(set) = set {
             // The model tries two orders, which are all that two rows have.
@@ -224,9 +224,16 @@ impl Run {
         if self.is_reversed {
             chosen.reverse();
         }
+        // A row that a trigger skips is still there for its next partner.
+        let mut changed = BTreeSet::new();
         for (id, old, other) in chosen {
-            let new = set.map(|set| self.assign(writes, set, old, other)).transpose()?;
+            if changed.contains(&id) {
+                continue;
+            }
+            let (new, before) =
+                (set.map(|set| self.assign(writes, set, old, other)).transpose()?, writes.changes.len());
             self.change(writes, id, new)?;
+            changed.extend((writes.changes.len() > before).then_some(id));
         }
         Ok(())
     }

@@ -269,8 +269,12 @@ async fn lock_rows<C: Client>(
 /// Returns the answer to the last statement. `None` if the row is in use, and the transaction does not wait for it.
 async fn lock<C: Client>(session: &mut Session<'_, C>, row: u32, guard: Guard) -> Result<Option<Output>, Stop> {
     let mut last = None;
-    let refusals =
-        if matches!(guard, Guard::AtOnce | Guard::Timeout) { &[SqlState::LOCK_NOT_AVAILABLE][..] } else { &[] };
+    // SKIP LOCKED fails at a row under an escalated lock.
+    let refusals = if matches!(guard, Guard::AtOnce | Guard::Skip | Guard::Timeout) {
+        &[SqlState::LOCK_NOT_AVAILABLE][..]
+    } else {
+        &[]
+    };
     for sql in guard.statements(row) {
         let params: Vec<Value> = sql.contains('$').then(|| key(row)).into_iter().collect();
         match session.attempt_to(sql, &params, refusals).await? {

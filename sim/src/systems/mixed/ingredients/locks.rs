@@ -93,7 +93,7 @@ impl Ingredient for Action {
     }
 
     fn errors(&self) -> &'static [SqlState] {
-        if matches!(self, Self::Rows { .. }) { &[SqlState::LOCK_NOT_AVAILABLE] } else { &[] }
+        if matches!(self, Self::Rows { .. } | Self::SkipLocked(_)) { &[SqlState::LOCK_NOT_AVAILABLE] } else { &[] }
     }
 
     async fn perform(&self, session: &mut Session<'_, '_>) -> Result<(), Failure> {
