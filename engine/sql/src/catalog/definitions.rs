@@ -69,7 +69,7 @@ impl Catalog<'_> {
     /// Finds a sequence by a name as SQL writes it, perhaps with a schema and quotes.
     pub fn sequence(&self, name: &str) -> Result<Sequence> {
         match self.object(&self.resolve(&Name::parse(name))?)? {
-            Some(Object::Sequence(sequence)) => Ok(sequence),
+            Some(Object::Sequence(sequence)) => self.sequence_today(sequence),
             _ => Err(Error::new(SqlState::UNDEFINED_TABLE, format!("there is no sequence {name}")).into()),
         }
     }

@@ -28,10 +28,12 @@ use std::ops::Bound;
 use super::{Catalog, Object, Result, Role, Seen, View, object_key};
 use crate::error::{Error, Failure, SqlState};
 use crate::names::QualifiedName;
+use crate::schema::sequence::Sequence;
 use crate::schema::{Privilege, Routine, Table};
 use crate::settings::Variables;
+use crate::settings::inputs::Inputs;
 use engine_mvcc::space::OBJECT;
-use engine_mvcc::{Present, Read, Transaction};
+use engine_mvcc::{Isolation, Present, Read, Transaction};
 use engine_storage::KeyRange;
 use engine_storage::encoding::keycode;
 
@@ -164,6 +166,24 @@ impl Catalog<'_> {
         match self.object_today(&table.qualified_name())?.and_then(same) {
             Some(found) => Ok(Some(found)),
             None => self.find_today(same),
+        }
+    }
+
+    /// A sequence as `nextval` must use it. Its values are outside of snapshots, so an old definition would step wrongly, or go on
+    /// with the numbers from before a RESTART.
+    pub(super) fn sequence_today(&self, sequence: Sequence) -> Result<Sequence> {
+        let keeps_snapshot = self.txn.modes().0 != Isolation::ReadCommitted
+            && self.variables.and_then(Variables::inputs).is_some_and(Inputs::is_in_transaction)
+            && self.txn.present().is_none();
+        let Some(present) = keeps_snapshot.then(|| self.txn.newer_schema()).flatten() else { return Ok(sequence) };
+        let key = object_key(&sequence.name.encode());
+        let Some((_, [then, now])) = present.changes(&only(&key))?.into_iter().next() else { return Ok(sequence) };
+        match now.as_deref().map(Object::decode).transpose()? {
+            Some(Object::Sequence(today)) if today.id == sequence.id && self.txn.get(&key, Read::Data)? == then => {
+                Ok(today)
+            }
+            // It has been dropped, or this transaction has changed it too. The commit of any write then fails.
+            _ => Ok(sequence),
         }
     }
 
