@@ -15,6 +15,10 @@ use crate::types::{DataType, Value};
 /// Vectors are texts, so only their names tell them from the texts of arrays.
 const VECTORS: [&str; 6] = ["indclass", "indcollation", "indkey", "indoption", "proargtypes", "tgattr"];
 
+/// The functions whose first parameter is a `regclass` in PostgreSQL, besides those that draw from sequences.
+const OF_RELATION: [&str; 5] =
+    ["pg_indexes_size", "pg_relation_size", "pg_sequence_last_value", "pg_table_size", "pg_total_relation_size"];
+
 /// The type of the reference that a function returns.
 pub(super) fn kind(function: &str) -> Option<&str> {
     let kind = function.strip_prefix("to_").unwrap_or(function);
@@ -49,10 +53,14 @@ impl Binder<'_> {
     /// Gives the literal in `'name'::regclass` of a stored text its schema. The cast itself uses the search path of the session.
     #[inline(never)]
     pub(super) fn settle_reference(&self, call: &ast::Call, args: &mut [Typed]) -> Result<()> {
-        if let ([ast::Expr::Literal(Value::Text(literal))], [arg]) = (&call.args[..], args)
-            && kind(&call.name) == Some(&*call.name)
-            && !self.catalog.is_of_session()
-            && let Some(full) = self.referent(&call.name, literal, Position::default())?
+        let ([ast::Expr::Literal(Value::Text(literal)), ..], [arg, ..]) = (&call.args[..], args) else { return Ok(()) };
+        let (kind, position) = match kind(&call.name) {
+            Some(kind) if kind == call.name => (kind, Position::default()),
+            _ if OF_RELATION.contains(&&*call.name) => ("regclass", call.position),
+            _ => return Ok(()),
+        };
+        if (!self.catalog.is_of_session() || self.catalog.takes_mentions())
+            && let Some(full) = self.referent(kind, literal, position)?
         {
             arg.expr = Expr::Constant(full.to_sql().into());
         }

@@ -93,6 +93,7 @@ impl Change<'_> {
                 if exists && *if_not_exists {
                     return Ok(());
                 }
+                self.check_word_is_free(table, &column.name)?;
                 let position = self.add_column(table, column)?;
                 self.generate(table, column)?;
                 self.fill(table, position)?;

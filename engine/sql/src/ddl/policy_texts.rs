@@ -13,6 +13,7 @@ use crate::error::{Error, Failure, SqlState};
 use crate::names::{QualifiedName, quote};
 use crate::schema::{Policy, Table};
 use crate::syntax::ast::Alteration;
+use crate::syntax::edition::unmarked;
 use crate::syntax::{Lexer, Token};
 
 /// The most places of one name in a condition that a new name follows. Each combination of them may be tried.
@@ -64,6 +65,19 @@ impl Condition {
     fn depends_on(&self, to: &str) -> Error {
         dependent(format!("policy {:?} of table {:?} depends on {to}", self.policy, self.table))
     }
+}
+
+/// Whether a text has a word where it could be a column without its table.
+fn stands_alone(word: &str, text: &str) -> bool {
+    let tokens: Vec<Token<'_>> = Lexer::new(text).collect();
+    let is_any = |at: Option<usize>, words: &[&str]| {
+        at.and_then(|at| tokens.get(at)).is_some_and(|own| words.contains(&own.text))
+    };
+    (0..tokens.len()).any(|at| {
+        tokens[at].name().as_deref() == Some(word)
+            && !is_any(at.checked_sub(1), &[".", "::", "AS", "FROM", "JOIN"])
+            && !is_any(Some(at + 1), &[".", "("])
+    })
 }
 
 /// A text with a new name for a column or a table; `None` if it cannot follow.
@@ -151,6 +165,21 @@ impl Change<'_> {
             put_table(self.txn, table)?;
         }
         Ok(())
+    }
+
+    /// Fails if a new column would take the place of a word that means something only while no column has its name: the whole row,
+    /// or a function such as `user`. Views and bodies need no such check, because they do not see new columns.
+    pub(super) fn check_word_is_free(&self, table: &Table, word: &str) -> Result<()> {
+        if word != table.bare_name() && !matches!(word, "user" | "current_role" | "current_schema") {
+            return Ok(());
+        }
+        let mut texts: Vec<String> = table.clone().expressions_mut().map(|text| text.clone()).collect();
+        for condition in self.conditions_on(&table.qualified_name(), &self.catalog().with_policies()?)? {
+            texts.extend(self.stored(&condition)?.map(|(_, text)| text));
+        }
+        let Some(text) = texts.iter().find(|text| stands_alone(word, text)) else { return Ok(()) };
+        let message = format!("the new column {word:?} would take over that word in {}", unmarked(text));
+        Err(dependent(message).with_hint("write table.* or current_user there, or choose another name").into())
     }
 
     /// As in PostgreSQL, a column keeps its type while a policy reads it. `table` is as it was before the operations.

@@ -2,10 +2,11 @@
 
 use super::{Change, Result};
 use crate::catalog::Object;
-use crate::names::{PUBLIC, QualifiedName};
+use crate::error::{Error, SqlState};
+use crate::names::{PUBLIC, QualifiedName, TEMPORARY};
 use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{
-    Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, SequenceOption,
+    Alteration, Constraint, ConstraintDef, Defined, Expr, Name, Node, ObjectKind, Query, SequenceOption,
 };
 use crate::syntax::parse_expression;
 use crate::system::Text;
@@ -23,11 +24,19 @@ impl Change<'_> {
     pub(super) fn resolve(&self, mut node: Node) -> Result<Node> {
         match &mut node {
             Node::CreateTable(table) => {
+                if let Some(rows) = table.rows.as_ref().filter(|rows| rows.text.is_some())
+                    && self.reads_temporary(&rows.query)?
+                {
+                    return Err(Error::unsupported("a materialized view of a temporary table or view").into());
+                }
                 self.place(&mut table.name)?;
                 table.likes.iter_mut().try_for_each(|like| self.find(&mut like.table, Some(Privilege::Select)))?;
                 self.find_parents(&mut table.constraints, &table.name.resolved())?;
             }
             Node::CreateView(view) => {
+                if self.reads_temporary(&view.query)? {
+                    self.make_temporary(&mut view.name)?;
+                }
                 self.place(&mut view.name)?;
                 self.check_access(&view.name.resolved(), None)?;
             }
@@ -86,6 +95,34 @@ impl Change<'_> {
             ObjectKind::Routine => self.session().resolve_routine(name),
             _ => self.session().resolve(name),
         }
+    }
+
+    /// Whether a new view would show other sessions what belongs to this one, and then vanish with it.
+    fn reads_temporary(&self, query: &Query) -> Result<bool> {
+        let catalog = self.session();
+        if !self.is_postgres() || catalog.temporary().is_none() {
+            return Ok(false);
+        }
+        self.binder(&catalog).query(query)?;
+        Ok(catalog.shapes().iter().any(|(name, _)| name.schema.starts_with(TEMPORARY)))
+    }
+
+    fn make_temporary(&self, view: &mut Name) -> Result<()> {
+        match &view.schema {
+            Some(schema) if schema.starts_with(TEMPORARY) => {}
+            Some(schema) => {
+                let message =
+                    format!("view {:?} reads a temporary table, so it cannot be in the schema {schema:?}", view.name);
+                return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message)
+                    .with_hint("leave the schema out")
+                    .into());
+            }
+            None => {
+                self.notice(format!("view {:?} reads a temporary table, so it is temporary too", view.name));
+                view.schema = Some(TEMPORARY.into());
+            }
+        }
+        Ok(())
     }
 
     fn place(&self, name: &mut Name) -> Result<()> {

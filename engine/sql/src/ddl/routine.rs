@@ -4,6 +4,7 @@
 //! routine depends on what its body names only if that is a [`RETURN expression`](super::bodies).
 
 use super::drop::dependent;
+use super::sequence::mentions;
 use super::{Change, Result};
 use crate::catalog::{Object, Properties, Referent, View, put, remove};
 use crate::error::{Error, SqlState, fail};
@@ -19,6 +20,9 @@ use engine_mvcc::Read;
 /// As in PostgreSQL.
 const MAX_ARGUMENTS: usize = 100;
 const MAX_PARAMETERS: usize = 1600;
+
+/// Tells whether a stored text uses an object that is about to go.
+type Uses<'u, C> = &'u dyn Fn(&C, &str, Text<'_>, Dialect) -> Result<bool>;
 
 impl Change<'_> {
     pub(super) fn change_routine(
@@ -256,27 +260,52 @@ impl Change<'_> {
         if self.overload_with_id(name, routine.id)?.is_none() {
             return Ok(());
         }
+        let calls = |change: &Self, text: &str, kind: Text<'_>, dialect| change.calls(text, kind, dialect, routine);
+        let fired = (routine.returns == Some(Declared::Trigger)).then_some(name);
+        let views = self.release_all(&calls, fired, cascade, &is_in_use)?;
+        self.change_properties(routine.id, |properties| *properties = Properties::default())?;
+        self.put_routine(name, routine.id, None)?;
+        views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
+    }
+
+    /// Drops what draws from a sequence within an expression or a query; without `cascade`, fails if there is any.
+    pub(super) fn release_sequence(&mut self, sequence: &QualifiedName, cascade: bool) -> Result<()> {
+        let is_in_use = |user: &QualifiedName| Err(dependent(format!("{user:?} depends on {sequence:?}")).into());
+        let names = |change: &Self, text: &str, kind: Text<'_>, dialect| {
+            let examine = || change.binder(&change.catalog()).with_dialect(dialect).examine(text, kind);
+            Ok(mentions(text, sequence) && examine()?.mentions.iter().any(|mention| mention.name == *sequence))
+        };
+        let views = self.release_all(&names, None, cascade, &is_in_use)?;
+        views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
+    }
+
+    /// Removes the parts of tables and domains that use an object, and the triggers that fire it. Returns the views that use it.
+    fn release_all(
+        &mut self,
+        uses: Uses<'_, Self>,
+        fired: Option<&QualifiedName>,
+        cascade: bool,
+        is_in_use: &dyn Fn(&QualifiedName) -> Result<()>,
+    ) -> Result<Vec<QualifiedName>> {
         let mut views = Vec::new();
         for (user, object) in self.catalog().objects(Read::Schema)? {
             if let Some(view) = View::of(&object)
-                && self.calls(&view.query, Text::Query(&view.shapes), view.dialect, routine)?
+                && uses(self, &view.query, Text::Query(&view.shapes), view.dialect)?
             {
                 views.push(view.name);
             } else if let Some(mut object) = self.object(&user)?
                 && let Object::Table(table) | Object::Domain(table) = &mut object
-                && self.release(table, name, routine)?
+                && self.release(table, uses, fired)?
             {
                 if !cascade {
-                    return is_in_use(&user);
+                    is_in_use(&user)?;
                 }
                 let before = self.meanings(&user)?;
                 put(self.txn, &user, object)?;
                 self.keep_meanings(&user, &before, true)?;
             }
         }
-        self.change_properties(routine.id, |properties| *properties = Properties::default())?;
-        self.put_routine(name, routine.id, None)?;
-        views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
+        Ok(views)
     }
 
     pub(super) fn calls(&self, text: &str, kind: Text<'_>, dialect: Dialect, routine: &Routine) -> Result<bool> {
@@ -286,19 +315,16 @@ impl Change<'_> {
         Ok(binder.uses.routines.take().contains(&routine.id))
     }
 
-    /// Removes the parts of a table that call a routine. Returns whether there are any.
-    fn release(&mut self, table: &mut Table, name: &QualifiedName, routine: &Routine) -> Result<bool> {
+    /// Removes the parts of a table that use an object. Returns whether there are any.
+    fn release(&mut self, table: &mut Table, uses: Uses<'_, Self>, fired: Option<&QualifiedName>) -> Result<bool> {
         let (old, mut callers) = (table.clone(), Vec::new());
         let others = old.columns.iter().flat_map(|own| &own.default);
         let others = others.chain(old.policies().iter().flat_map(Policy::conditions));
         for text in table.expressions_mut().map(|text| &*text).chain(others) {
-            callers.extend(self.calls(text, Text::Expression(&old), old.dialect, routine)?.then(|| text.clone()));
+            callers.extend(uses(self, text, Text::Expression(&old), old.dialect)?.then(|| text.clone()));
         }
-        let (calls, is_trigger) = (|text: &String| callers.contains(text), routine.returns == Some(Declared::Trigger));
-        table
-            .extras
-            .triggers
-            .retain(|own| !(is_trigger && own.function_name() == *name || own.condition.iter().any(calls)));
+        let calls = |text: &String| callers.contains(text);
+        table.extras.triggers.retain(|own| !(fired == Some(&own.function_name()) || own.condition.iter().any(calls)));
         table.checks.retain(|check| !calls(&check.condition));
         table.policies_mut().retain(|policy| !policy.conditions().any(calls));
         for (at, column) in old.columns.iter().enumerate() {

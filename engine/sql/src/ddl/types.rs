@@ -242,6 +242,9 @@ impl Change<'_> {
             put_table(self.txn, table)?;
             self.keep_meanings(&user, &before, true)?;
         }
+        if let Object::Sequence(sequence) = &object {
+            self.release_sequence(&sequence.name, drop.cascade)?;
+        }
         if let Object::Enum(id) = object {
             self.txn.delete(Enumeration::key(id))?;
         }

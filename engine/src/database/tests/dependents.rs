@@ -118,6 +118,18 @@ fn an_overload_is_refused_only_if_no_cast_keeps_a_stored_call() {
 }
 
 #[test]
+fn a_new_column_takes_over_no_word_of_a_condition() {
+    check(&[
+        ("CREATE TABLE t (owner text CHECK (to_jsonb(t) <> '{}')); CREATE TABLE u (a int)", None),
+        ("CREATE POLICY p ON t USING (EXISTS (SELECT FROM u WHERE owner = user))", None),
+        ("ALTER TABLE t ADD t int", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE t ADD \"user\" text", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE u ADD \"user\" text", Some(SqlState::DEPENDENT_OBJECTS)),
+        ("ALTER TABLE u ADD u int", None),
+    ]);
+}
+
+#[test]
 fn a_change_of_a_column_gives_no_view_another_meaning() {
     let create = |of: &str| format!("CREATE FUNCTION f(x {of}) RETURNS int LANGUAGE sql AS 'SELECT 1'");
     check(&[
