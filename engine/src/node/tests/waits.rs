@@ -178,6 +178,7 @@ fn a_cancellation_is_not_lost_when_the_wait_ends_before_the_next_tick() {
     let node = cluster.node_mut(2).unwrap();
     node.cancel(two.id);
     node.hold_transactions(false);
-    Client::new(cluster, 2);
+    // Any input but a tick lets the node end its turn.
+    cluster.request(2, Request { client: 999, connection: 0, request: 1, body: Body::Connect });
     assert_eq!(two.answer(cluster).unwrap(), "57014");
 }
