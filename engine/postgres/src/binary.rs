@@ -62,7 +62,7 @@ pub fn read(oid: u32, bytes: &[u8]) -> Result<Value, Failure> {
         DataType::Ltree => {
             text(bytes.strip_prefix(&[special::LTREE_VERSION]).ok_or_else(malformed)?)?.cast(datatype)?
         }
-        DataType::Json | DataType::CiText | DataType::Xml => text(bytes)?.cast(datatype)?,
+        DataType::Json | DataType::CiText | DataType::Xml | DataType::Padded => text(bytes)?.cast(datatype)?,
         DataType::Jsonb => text(bytes.strip_prefix(&[JSONB_VERSION]).ok_or_else(malformed)?)?.cast(datatype)?,
         DataType::Text | DataType::Letter | DataType::Char(_) | DataType::Enum(_) | DataType::Record => text(bytes)?,
         DataType::Array(_) => read_array(datatype, bytes)?,

@@ -163,6 +163,7 @@ fn is_textual(datatype: Option<DataType>) -> bool {
                 | DataType::CiText
                 | DataType::Xml
                 | DataType::Char(_)
+                | DataType::Padded
                 | DataType::Enum(_)
                 | DataType::Json
                 | DataType::Jsonb

@@ -48,7 +48,8 @@ impl Parameter {
     /// The type that the engine gets; `None` is a text that adapts.
     pub(crate) fn datatype(self) -> Option<DataType> {
         let adapts = |of: DataType| {
-            of == DataType::Text || matches!(of.element(), DataType::Char(_) | DataType::Enum(_) | DataType::Record)
+            of == DataType::Text
+                || matches!(of.element(), DataType::Char(_) | DataType::Padded | DataType::Enum(_) | DataType::Record)
         };
         DataType::of_oid(self.oid).filter(|&datatype| self.is_declared && !adapts(datatype))
     }

@@ -99,6 +99,11 @@ fn stored_calls_and_bodies_keep_their_objects() {
     run_on_stored(include_bytes!("../stored/bodies/data"), include_str!("../stored/bodies.slt"));
 }
 
+#[test]
+fn stored_texts_keep_their_edition() {
+    run_on_stored(include_bytes!("../stored/edition-1/data"), include_str!("../stored/edition-1.slt"));
+}
+
 fn run_on_stored(data: &[u8], script: &str) {
     let disk = MemDisk::new();
     disk.create_dir("data").unwrap();

@@ -90,7 +90,7 @@ pub fn write(value: &Special, data: &mut BytesMut) {
             ]);
             data.put_slice(address);
         }
-        Special::CiText(text) | Special::Xml(text) => data.put_slice(text.as_bytes()),
+        Special::CiText(text) | Special::Xml(text) | Special::Padded(text) => data.put_slice(text.as_bytes()),
         Special::Ltree(path) => {
             data.put_u8(LTREE_VERSION);
             data.put_slice(path.as_str().as_bytes());

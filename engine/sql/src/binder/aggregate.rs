@@ -61,7 +61,7 @@ impl Scoped<'_, '_> {
             return self.window_function(call, function, args);
         }
         let filter = call.filter.as_ref().map(|filter| inner.condition(filter, "FILTER")).transpose()?;
-        let keys = call.order_by.iter().map(|key| inner.bind(&key.expr)).collect::<Result<_>>()?;
+        let keys = call.order_by.iter().map(|key| inner.sort_key(&key.expr)).collect::<Result<_>>()?;
         let mut aggregation = Aggregation { scoped: *self, call, filter, keys };
         aggregation.share_volatile_inputs(if call.within_group { &mut [] } else { &mut args });
         if call.within_group { aggregation.within_group(args) } else { aggregation.compose(args) }
@@ -255,6 +255,7 @@ impl Aggregation<'_, '_> {
             .map(|arg| if matches!(name, "count" | "min" | "max") { arg.datatype } else { arg.argument() })
             .collect();
         let resolved = functions::aggregate(name, &types)?;
+        self.scoped.binder.check_order(Some(resolved.result))?;
         let unknown = args.len() == 1 && args[0].datatype.is_none() && matches!(name, "min" | "max");
         let args = args.into_iter().zip(&resolved.arguments);
         let args: Vec<Expr> = args.map(|(arg, to)| Ok(arg.cast(*to)?.expr)).collect::<Result<_>>()?;

@@ -16,7 +16,7 @@ use crate::names::{TEMPORARY, is_system};
 use crate::schema::Modifiers;
 use crate::syntax::ast;
 use crate::system::{PROBE, type_in_sql};
-use crate::types::{DataType, Value};
+use crate::types::{DataType, Element, Value};
 
 /// The functions of integers whose result is as wide as their arguments.
 const OF_ANY_WIDTH: [&str; 9] = ["abs", "gcd", "generate_series", "int8and", "int8or", "int8xor", "lcm", "mod", "~"];
@@ -181,6 +181,7 @@ impl Binder<'_> {
     /// Handles the calls that depend on more than the values of their arguments, or on the dialect.
     #[inline(never)]
     fn call(&self, name: &str, call: &ast::Call, mut args: Vec<Typed>) -> Result<Typed> {
+        self.prepare_strictly(name, call, &mut args)?;
         let types: Vec<Option<DataType>> = args.iter().map(Typed::argument).collect();
         let are_integers = types.iter().all(|of| of.is_some_and(DataType::is_integer));
         let cast_first = |args: &mut [Typed], to| args[0].clone().cast(to).map(|cast| args[0] = cast);
@@ -212,6 +213,7 @@ impl Binder<'_> {
             }
             // The operators `~` and SIMILAR TO see the padding, but the function does not. Only a function has a position.
             ("regexp_like", [_, ..]) if call.position.0.is_none() => args[0] = padded(args[0].clone())?,
+            ("nullif", [Some(DataType::Padded), _]) => return self.nullif_of_two_types(args),
             // It compares like `=`, and its result has the length of its first argument.
             ("nullif", [_, _]) if args.iter().any(Typed::is_char) => {
                 let args = args.into_iter().map(|arg| Ok(arg.beside_char()?)).collect::<Result<Vec<_>>>()?;
@@ -227,7 +229,7 @@ impl Binder<'_> {
                 | [Some(DataType::Real), Some(DataType::Float)],
             ) => return self.nullif_of_two_types(args),
             ("array_to_string", [Some(DataType::Array(_)), ..]) => args[0] = padded(args[0].clone())?,
-            ("octet_length", [Some(DataType::Char(_))]) => args[0].expr = shown(args[0].clone())?,
+            ("octet_length", [Some(DataType::Char(_) | DataType::Padded)]) => args[0] = padded(args[0].clone())?,
             ("quote_literal" | "quote_nullable", [Some(of)]) => {
                 if of.is_array() {
                     args[0] = padded(args[0].clone())?;
@@ -287,8 +289,47 @@ impl Binder<'_> {
         }
     }
 
+    /// Converts the arguments of the calls that have another meaning since the second edition of the dialect.
+    #[inline(never)]
+    fn prepare_strictly(&self, name: &str, call: &ast::Call, args: &mut [Typed]) -> Result<()> {
+        if !self.is_strict() {
+            return Ok(());
+        }
+        // The parser writes POSITION as `strpos` and `~` as `regexp_like`. Only a call that a user wrote has a position.
+        let is_written = call.position.0.is_some();
+        match (name, &mut *args) {
+            ("greatest" | "least", _) => {
+                args.iter().try_for_each(|arg| self.check_order(arg.datatype))?;
+                self.unify_strings(args)?;
+            }
+            ("coalesce" | "array", _) => self.unify_strings(args)?,
+            // The extension has no such functions, so they are those of TEXT.
+            ("strpos" | "position" | "regexp_like", [text, _])
+                if text.datatype == Some(DataType::CiText) && is_written == (name != "strpos") =>
+            {
+                for arg in args {
+                    *arg = arg.clone().cast(DataType::Text)?;
+                }
+            }
+            (_, [value, array]) if name.ends_with(" ANY") => {
+                let is_char = |of: &Typed| {
+                    matches!(of.argument().map(DataType::element), Some(DataType::Char(_) | DataType::Padded))
+                };
+                let is_varchar = |of: &Typed| of.modifiers.has_length();
+                if (is_char(value) || is_char(array))
+                    && [&*value, &*array].iter().all(|of| is_char(of) || is_varchar(of))
+                {
+                    *value = value.clone().cast(DataType::Char(0))?;
+                    *array = array.clone().cast(DataType::Array(Element::Char(0)))?;
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
     fn nullif_of_two_types(&self, args: Vec<Typed>) -> Result<Typed> {
-        let [a, b] = [0, 1].map(|at| Typed::new(variable(at), args[at].datatype));
+        let [a, b] = [0, 1].map(|at| Typed { expr: variable(at), ..args[at].clone() });
         let branches = vec![(self.binary(Binary::Equal, a.clone(), b)?.expr, Expr::Constant(Value::Null))];
         let body = Expr::Case { operand: None, branches, otherwise: Some(Box::new(a.expr)) };
         Ok(Typed::new(with_values(args.into_iter().map(|arg| arg.expr).collect(), body), a.datatype))
@@ -312,7 +353,17 @@ impl Binder<'_> {
             return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
         }
         let chooses_one = matches!(name, "coalesce" | "greatest" | "least");
-        let modifiers = Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one));
+        let mut modifiers = Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one));
+        let moves_strings =
+            matches!(name, "array" | "array_element" | "unnest" | "nullif") && result.element() == DataType::Text;
+        if moves_strings
+            && self.is_strict()
+            && args.first().is_some_and(|arg| {
+                arg.modifiers.has_length() && arg.datatype.map(DataType::element) == Some(DataType::Text)
+            })
+        {
+            modifiers = Modifiers::varchar();
+        }
         let has_literal = args.iter().any(|arg| arg.adapts);
         // coalesce and nullif of nothing but NULLs return an untyped NULL.
         let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())
@@ -329,11 +380,12 @@ impl Binder<'_> {
                 arg
             }
         });
-        let args = args.collect::<Result<_>>()?;
+        let args: Vec<Expr> = args.collect::<Result<_>>()?;
         self.has_locks.update(|has| has || function.may_wait());
         self.uses.may_write.update(|may| may || function.notifies());
         if result == DataType::Float && self.is_strict() {
-            function = function.checked();
+            let first = if let Some(Expr::Constant(value)) = args.first() { Some(value) } else { None };
+            function = function.checked(first);
         }
         if function.reads_catalog() {
             if function.shows_locks() {

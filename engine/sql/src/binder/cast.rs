@@ -9,7 +9,7 @@ use crate::catalog::Object;
 use crate::error::{Error, SqlState};
 use crate::functions::Function;
 use crate::functions::checked::UNCHECKED_CAST;
-use crate::schema::{Column, Modifiers, Rule, Table};
+use crate::schema::{ANY_LENGTH, Column, Modifiers, Rule, Table};
 use crate::syntax::ast::{self, BaseType, TypeName};
 use crate::syntax::parse_expression;
 use crate::types::{DataType, Element, Value};
@@ -41,6 +41,7 @@ impl Binder<'_> {
     /// A column of a type, without a name and without constraints of its own.
     pub fn column_of(&self, TypeName { base, is_array, max_length, digits }: &TypeName) -> Result<Column> {
         let mut column = match base {
+            BaseType::BuiltIn(DataType::Char(0)) if self.is_strict() => Column::new("", DataType::Padded),
             BaseType::BuiltIn(datatype) => Column::new("", self.dialect.get().type_for(*datatype)),
             BaseType::Named(name) => match self.catalog.object(&self.catalog.resolve(name)?)? {
                 Some(Object::Enum(id)) => Column::new("", DataType::Enum(id)),
@@ -61,7 +62,8 @@ impl Binder<'_> {
                 }
             },
         };
-        (column.max_length, column.details.digits) = (*max_length, *digits);
+        (column.max_length, column.details.digits) =
+            (max_length.filter(|most| *most != ANY_LENGTH || self.is_strict()), *digits);
         column.datatype = column.datatype.array().filter(|_| *is_array).unwrap_or(column.datatype);
         Ok(column)
     }
@@ -143,7 +145,7 @@ impl Binder<'_> {
             typed = built_in("with digits", [typed, integer(precision), integer(scale)])?;
         }
         // A CAST to VARCHAR(n) cuts a text that is too long, whereas an assignment fails.
-        if let Some(length) = to.max_length {
+        if let Some(length) = to.length_limit() {
             // The cast back to CHAR drops the spaces that the cut has left at the end.
             let args = [typed.cast(to.datatype.widest())?, integer(length.try_into().unwrap_or(i64::MAX))];
             typed = built_in(if to.datatype.is_array() { "cut elements" } else { "left" }, args)?.cast(to.datatype)?;
@@ -200,6 +202,10 @@ pub(super) fn padded(typed: Typed) -> Result<Typed> {
     match typed.datatype {
         Some(DataType::Char(length @ 1..) | DataType::Array(Element::Char(length @ 1..))) => {
             built_in("padded", [typed, integer(length)])
+        }
+        Some(of) if of.element() == DataType::Padded => {
+            let texts = if of.is_array() { DataType::Array(Element::Text) } else { DataType::Text };
+            Ok(Typed::new(built_in("with spaces", [typed])?.expr, Some(texts)))
         }
         _ => Ok(typed),
     }

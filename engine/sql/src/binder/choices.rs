@@ -73,7 +73,7 @@ impl Binder<'_> {
         Ok(match datatype {
             DataType::Array(element) => self.type_for_cast(element.into())? + "[]",
             // `character` would cut it to one character.
-            DataType::Char(_) => "bpchar".into(),
+            DataType::Char(_) | DataType::Padded => "bpchar".into(),
             other => type_in_sql(Some(other), self.catalog)?,
         })
     }

@@ -41,6 +41,12 @@ impl Scoped<'_, '_> {
         self.binder.deeper(|| self.build(expr))
     }
 
+    /// Binds a key of ORDER BY.
+    pub(super) fn sort_key(&self, expr: &ast::Expr) -> Result<Typed> {
+        let key = self.bind(expr)?;
+        self.binder.check_order(key.datatype).map(|()| key)
+    }
+
     pub(super) fn bind_all(&self, exprs: &[ast::Expr]) -> Result<Vec<Typed>> {
         exprs.iter().map(|expr| self.bind(expr)).collect()
     }
@@ -179,6 +185,7 @@ impl Scoped<'_, '_> {
         }
         let (expr, limits) = (self.bind(operand)?, vec![self.bind(low)?, self.bind(high)?]);
         let (expr, limits) = adapt_all(Binary::GreaterOrEqual, expr, limits).map_err(here)?;
+        self.binder.check_order(expr.datatype)?;
         let [low, high] = <[Typed; 2]>::try_from(limits).expect("two went in").map(|limit| Box::new(limit.expr));
         // PostgreSQL evaluates the operand for each limit.
         if expr.expr.has_effects() {
@@ -283,6 +290,7 @@ impl Scoped<'_, '_> {
         let column = column.typed(Expr::Column(0));
         let (operand, column) = adapt(operand, column).map_err(here)?;
         comparable(op, &operand, &column).map_err(here)?;
+        self.binder.check_order(operand.datatype.filter(|_| !matches!(op, Equal | NotEqual)))?;
         // The operand's column was cast, so the subquery must compute the cast.
         if column.expr != Expr::Column(0) {
             query.node = super::select::project(query.node, vec![column.expr]);
@@ -353,6 +361,10 @@ impl Scoped<'_, '_> {
         // All results, ELSE included, are cast to one type.
         let has_otherwise = otherwise.is_some();
         results.extend(otherwise.map(|otherwise| self.bind(otherwise)).transpose()?);
+        // As in PostgreSQL, ELSE decides first.
+        results.rotate_right(has_otherwise.into());
+        self.binder.unify_strings(&mut results)?;
+        results.rotate_left(has_otherwise.into());
         let datatype = common_type("CASE", results.iter())?;
         // Without ELSE, one result is a plain NULL.
         let modifiers = Modifiers::common(results.iter().map(|result| &result.modifiers).filter(|_| has_otherwise));

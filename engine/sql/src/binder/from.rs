@@ -194,14 +194,14 @@ impl Binder<'_> {
 
     pub(super) fn join(
         &self,
-        left: From,
+        mut left: From,
         right: &ast::From,
         kind: JoinKind,
         condition: &ast::JoinCondition,
         surroundings: Surroundings<'_>,
     ) -> Result<From> {
         self.uses.joins.update(|joins| joins + 1);
-        let (right, right_is_lateral) = self.right_side(right, &left.scope, surroundings)?;
+        let (mut right, right_is_lateral) = self.right_side(right, &left.scope, surroundings)?;
         // Two tables of one name could not be told apart in `table.column`.
         for column in right.scope.columns.chunk_by(|a, b| a.table == b.table).map(|of_table| &of_table[0]) {
             if !column.table.is_empty() && left.scope.has_table(&column.table) {
@@ -215,6 +215,12 @@ impl Binder<'_> {
         // These joins also return right rows without a partner, but a lateral right side has no rows of its own.
         if right_is_lateral && matches!(kind, JoinKind::Right | JoinKind::Full) {
             return Err(Error::unsupported("LATERAL on the right of a RIGHT or FULL JOIN").into());
+        }
+        if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            left.make_optional(surroundings.plain.whole_rows);
+        }
+        if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            right.make_optional(surroundings.plain.whole_rows);
         }
         let left_width = left.node.width();
         // The columns of USING. A NATURAL join is a USING with all columns that both sides have.
@@ -254,14 +260,8 @@ impl Binder<'_> {
             equalities.push(Expr::Binary(Binary::Equal, Box::new(a.expr), Box::new(b.expr)));
         }
         let mut on = (!equalities.is_empty()).then(|| super::row::balanced(Binary::And, equalities));
-        let (mut scope, mut right_scope) = (left.scope, right.scope);
-        if matches!(kind, JoinKind::Right | JoinKind::Full) {
-            scope.make_optional();
-        }
-        if matches!(kind, JoinKind::Left | JoinKind::Full) {
-            right_scope.make_optional();
-        }
-        scope.append(right_scope, left_width);
+        let mut scope = left.scope;
+        scope.append(right.scope, left_width);
         if let ast::JoinCondition::On(condition) = condition {
             on = Some(self.scoped(&scope, surroundings.plain, "ON").condition(condition, "ON")?);
         }

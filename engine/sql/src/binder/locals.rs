@@ -6,15 +6,17 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use super::additions::Spelling;
+use super::call::built_in;
 use super::expression::Scoped;
 use super::scope::table_columns;
 use super::{Binder, Output, Query, Result, Typed};
 use crate::algebra::{Binary, Expr, Node};
 use crate::error::{Error, SqlState, fail};
 use crate::functions::routine::{Place, Stack};
-use crate::schema::{Binding, Modifiers};
+use crate::schema::{Binding, Modifiers, Type};
 use crate::syntax::ast;
 use crate::syntax::ast::program::Precedence;
+use crate::types::{DataType, Value};
 
 pub(crate) struct Locals<'v> {
     variables: &'v Stack,
@@ -49,14 +51,25 @@ impl<'a> Binder<'a> {
         self.locals.filter(|_| !self.is_in_stored.get())
     }
 
-    fn variable(&self, locals: &Locals<'_>, place: Place) -> Typed {
+    fn variable(&self, locals: &Locals<'_>, place: Place) -> Result<Typed> {
         let mut places = locals.places.borrow_mut();
         let number = places.iter().position(|known| *known == place).unwrap_or_else(|| {
             places.push(place);
             places.len() - 1
         });
         let (expr, datatype) = (Expr::Parameter(self.stages.count.get() + number), locals.variables.datatype(place));
-        Typed { modifiers: Modifiers::of_type(datatype), ..Typed::new(expr, datatype.datatype()) }
+        let typed = Typed { modifiers: Modifiers::of_type(datatype), ..Typed::new(expr, datatype.datatype()) };
+        // A whole row leaves the types of its fields behind, so its values must carry their padding.
+        let length = |field: &Type| match field.datatype().map(DataType::element) {
+            Some(DataType::Char(length)) => i64::from(length),
+            _ => 0,
+        };
+        match datatype.shape().map(|shape| shape.types.iter().map(length)) {
+            Some(lengths) if self.is_strict() && lengths.clone().any(|length| length > 0) => {
+                built_in("padded fields", [typed, Typed::constant(Value::Array(lengths.map(Value::from).collect()))])
+            }
+            _ => Ok(typed),
+        }
     }
 
     /// `$n` within a routine.
@@ -64,7 +77,7 @@ impl<'a> Binder<'a> {
         if number > locals.variables.numbered {
             return fail(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${number}"));
         }
-        Ok(self.variable(locals, Place { slot: number - 1, field: None }))
+        self.variable(locals, Place { slot: number - 1, field: None })
     }
 
     pub(super) fn transition_table(&self, name: &str) -> Option<Query> {
@@ -102,7 +115,7 @@ impl Scoped<'_, '_> {
                 {
                     locals.labelled.borrow_mut().push(Spelling { position, written: format!("${}", place.slot + 1) });
                 }
-                Ok(self.binder.variable(locals, place))
+                self.binder.variable(locals, place)
             }
         }
     }

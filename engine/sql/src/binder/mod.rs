@@ -23,6 +23,7 @@ mod locks;
 mod merge;
 mod once;
 mod operator;
+mod optional;
 mod policy;
 mod probe;
 mod query;
@@ -36,13 +37,14 @@ mod select;
 mod signature;
 mod stages;
 mod stored;
+mod strings;
 mod trigger;
 mod typed;
 mod volatility;
 mod window;
 
 use std::cell::{Cell, OnceCell, RefCell};
-
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::algebra::{BYTES_PER_PART, Expr, Node, PlanBudget};
@@ -176,6 +178,8 @@ struct Context<'c> {
     /// Inside a view: the numbers of columns that its tables had when it was created. `*` expands to these.
     shapes: Option<&'c [(QualifiedName, usize)]>,
     locks: Locks<'c>,
+    /// In the FROM of a SELECT: its [`optional::whole_rows`].
+    whole_rows: Option<&'c BTreeSet<&'c str>>,
 }
 
 impl<'c> Context<'c> {

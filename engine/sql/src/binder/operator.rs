@@ -4,6 +4,7 @@ use super::call::built_in;
 use super::typed::{adapt, comparable, no_operator, operand_type};
 use super::{Binder, Result, Typed};
 use crate::algebra::{Binary, Expr, Unary};
+use crate::error::Error;
 use crate::functions;
 use crate::functions::operators;
 use crate::types::{DataType, Value, Volatility};
@@ -51,7 +52,8 @@ impl Binder<'_> {
             // As in PostgreSQL, a literal becomes a float.
             return match typed.datatype {
                 _ if typed.argument().is_none() => Ok(typed.cast(DataType::Float)?),
-                Some(of) if of.is_number() => unary(op, typed),
+                // The parser puts a plus sign before a row within a row.
+                Some(of) if of.is_number() || of == DataType::Record => unary(op, typed),
                 _ => Err(no_operator("+", &[&typed]).into()),
             };
         }
@@ -77,8 +79,23 @@ impl Binder<'_> {
             _ => {
                 let (a, b) = adapt(a, b)?;
                 comparable(op, &a, &b)?;
+                if matches!(op, Binary::Less | Binary::LessOrEqual | Binary::Greater | Binary::GreaterOrEqual) {
+                    self.check_order(a.datatype)?;
+                }
                 Ok(Typed::boolean(combine(op, a, b)))
             }
+        }
+    }
+
+    /// Fails if values of a type have another order than in PostgreSQL. Indexes hold that order, so it cannot change.
+    pub(super) fn check_order(&self, datatype: Option<DataType>) -> Result<()> {
+        match datatype.map(DataType::element) {
+            Some(of @ (DataType::TsVector | DataType::TsQuery)) if self.is_strict() => {
+                Err(Error::unsupported(format!("an order of values of type {of}"))
+                    .with_hint("cast them to TEXT")
+                    .into())
+            }
+            _ => Ok(()),
         }
     }
 

@@ -189,8 +189,11 @@ impl Binder<'_> {
         for ast::Order { expr, descending, nulls_first } in order_by {
             self.budget.grow(1)?;
             let expr = match expr {
-                ast::Expr::Literal(Value::Integer(n)) => Expr::Column(ordinal(*n, bound.columns.len(), "ORDER BY")?),
-                expr => self.scoped(&scope, Context { outer: None, ..context }, "ORDER BY").bind(expr)?.expr,
+                ast::Expr::Literal(Value::Integer(n)) => {
+                    let position = ordinal(*n, bound.columns.len(), "ORDER BY")?;
+                    self.check_order(bound.columns[position].datatype).map(|()| Expr::Column(position))?
+                }
+                expr => self.scoped(&scope, Context { outer: None, ..context }, "ORDER BY").sort_key(expr)?.expr,
             };
             keys.push(SortKey { expr, descending: *descending, nulls_first: *nulls_first });
         }
@@ -201,7 +204,7 @@ impl Binder<'_> {
         match body {
             Body::Select(select) => self.select(select, &[], None, context),
             Body::Query(query) => self.bind_query(query, context),
-            Body::Values(rows) => self.values(rows, context).map(|bound| self.settled(bound)),
+            Body::Values(rows) => self.values(rows, context),
             Body::Set { operator, all, left, right } => {
                 let name = match operator {
                     SetOperator::Union => "UNION",
@@ -209,9 +212,12 @@ impl Binder<'_> {
                     SetOperator::Except => "EXCEPT",
                 };
                 context.locks.refuse(name)?;
-                let left = self.deeper(|| self.body(left, context))?;
-                let right = self.deeper(|| self.body(right, context))?;
-                set(name, *operator, *all, left, right).map(|bound| self.settled(bound))
+                // Only the literals of a SELECT take the type of the other side.
+                let side = |body: &Body| {
+                    let bound = self.deeper(|| self.body(body, context))?;
+                    Result::Ok(if matches!(body, Body::Values(_)) { self.settled(bound) } else { bound })
+                };
+                set(self, name, (*operator, *all), side(left)?, side(right)?).map(|bound| self.settled(bound))
             }
         }
     }
@@ -232,7 +238,8 @@ impl Binder<'_> {
         }
         let mut bound: Vec<Vec<Expr>> = rows.iter().map(|_| Vec::with_capacity(width)).collect();
         let mut outputs = Vec::with_capacity(width);
-        for (position, values) in columns.into_iter().enumerate() {
+        for (position, mut values) in columns.into_iter().enumerate() {
+            self.unify_strings(&mut values)?;
             let datatype = common_type("VALUES", values.iter())?;
             let adapts = values.iter().all(|value| value.adapts || value.datatype.is_none()) && datatype.is_some();
             let modifiers = Modifiers::common(values.iter().map(|value| &value.modifiers));
@@ -271,12 +278,22 @@ fn different_widths(name: &str, left: usize, right: usize) -> Error {
     Error::new(SqlState::SYNTAX_ERROR, message)
 }
 
-fn set(name: &str, operator: SetOperator, all: bool, left: Query, right: Query) -> Result<Query> {
+fn set(
+    binder: &Binder<'_>,
+    name: &str,
+    (operator, all): (SetOperator, bool),
+    left: Query,
+    right: Query,
+) -> Result<Query> {
     if left.columns.len() != right.columns.len() {
         return Err(different_widths(name, left.columns.len(), right.columns.len()).into());
     }
     let mut columns = Vec::with_capacity(left.columns.len());
     for (a, b) in left.columns.iter().zip(&right.columns) {
+        if let Some(column) = binder.string_column([a, b]) {
+            columns.push(column);
+            continue;
+        }
         let datatype = common_of(name, [(a.datatype, a.adapts), (b.datatype, b.adapts)].into_iter())?;
         let adapts = a.adapts && b.adapts;
         let modifiers = Modifiers::common([&a.modifiers, &b.modifiers]);

@@ -103,7 +103,7 @@ fn before_conversion(member: Typed, column: &Column) -> Result<Typed> {
     } else {
         built_in("json text", [member])?
     };
-    match column.max_length {
+    match column.length_limit() {
         Some(length) => built_in("within length", [value, Typed::constant(length.cast_signed().into())]),
         None => Ok(value),
     }

@@ -232,6 +232,7 @@ impl Binder<'_> {
             (None, _) => Some((to != DataType::Text).into()),
             (Some(given), _) if given == to => Some(0),
             (Some(given), _) if let Some(cost) = given.cost_to(to) => Some(2 + cost),
+            (Some(DataType::Padded), DataType::Char(_)) => Some(0),
             (Some(DataType::Text | DataType::Char(_)), DataType::Char(_)) => Some(2),
             (Some(given), _) if may_narrow && given == to.widest() => Some(1),
             (Some(DataType::Float), DataType::Numeric | DataType::Real) if !self.is_postgres() => Some(8),
@@ -242,7 +243,7 @@ impl Binder<'_> {
     fn arguments(&self, routine: &Routine, fit: &Fit, args: &[Typed]) -> Result<Vec<Expr>> {
         let mut exprs = Vec::new();
         for (at, parameter) in routine.arguments().enumerate() {
-            let to = self.actual(&parameter.datatype, fit.element)?.datatype().unwrap_or(DataType::Text);
+            let to = self.actual_in(routine, &parameter.datatype, fit.element)?.datatype().unwrap_or(DataType::Text);
             let mut given = args.iter().zip(&fit.places).filter(|(_, place)| **place == at).map(|(arg, _)| arg.clone());
             let value = match &parameter.default {
                 Some(text) if !fit.places.contains(&at) => self.parameter_default(routine, text)?,

@@ -30,22 +30,21 @@ impl Scoped<'_, '_> {
         let scope = if level == 0 { self.scope } else { self.context.outer_at(level).expect("it has the table").scope };
         columns.extend(scope.added.iter().filter(|column| column.table == table));
         self.binder.budget.grow(columns.len())?;
-        let mut fields = columns.iter().map(|named| {
-            let column = named.position;
-            Typed::new(if level == 0 { Expr::Column(column) } else { Expr::Outer { level, column } }, named.datatype)
-        });
+        let at = |column| if level == 0 { Expr::Column(column) } else { Expr::Outer { level, column } };
+        let mut fields = columns.iter().map(|named| Typed::new(at(named.position), named.datatype));
         if scope.scalars.iter().any(|scalar| scalar == table) {
             return Ok(fields.next());
         }
         let names = Typed::constant(Value::Array(columns.iter().map(|column| column.name.as_str().into()).collect()));
-        let row = self.binder.function("named row", [names].into_iter().chain(fields.clone()).collect())?;
-        if !scope.optional.iter().any(|optional| optional == table) {
+        let row = self.binder.function("named row", [names].into_iter().chain(fields).collect())?;
+        let Some(optional) = scope.optional.iter().find(|optional| optional.table == table) else {
             return Ok(Some(row));
-        }
-        // An outer join has no row where all columns are NULL.
-        let (operand, otherwise) = (Some(Box::new(built_in("num_nonnulls", fields)?.expr)), Some(Box::new(row.expr)));
-        let branches = vec![(Expr::Constant(0.into()), Expr::Constant(Value::Null))];
-        Ok(Some(Typed::new(Expr::Case { operand, branches, otherwise }, row.datatype)))
+        };
+        let witness =
+            optional.witness.ok_or_else(|| Error::unsupported("a whole row of an outer join in this place"))?;
+        let is_there = Expr::Is { expr: Box::new(at(witness)), what: Is::Null, negated: true };
+        let row_or_null = Expr::Case { operand: None, branches: vec![(is_there, row.expr)], otherwise: None };
+        Ok(Some(Typed::new(row_or_null, row.datatype)))
     }
 
     /// The columns of a table, or the fields of a row variable, that `row.*` stands for in a list.

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::optional::Optional;
 use super::{Context, Outer, Output, Typed};
 use crate::algebra::{Expr, RowLock, count_visits};
 use crate::error::{Error, SqlState};
@@ -20,8 +21,7 @@ pub(super) struct Scope {
     pub locks: Vec<(usize, RowLock)>,
     /// The functions in FROM whose name stands for their only column, and not for a row value.
     pub scalars: Vec<String>,
-    /// The tables for which an outer join may have no row.
-    pub optional: Vec<String>,
+    pub optional: Vec<Optional>,
     /// In a view: the columns that were added after its creation. Only a whole row has them.
     pub added: Vec<Named>,
 }
@@ -105,12 +105,6 @@ impl Scope {
         Self { columns: columns.collect(), ..Self::default() }
     }
 
-    /// Notes that an outer join may have no row for the tables.
-    pub fn make_optional(&mut self) {
-        self.optional = self.columns.iter().map(|column| column.table.clone()).collect();
-        self.optional.dedup();
-    }
-
     /// Hides the columns that a table or view has got since the view that reads it was created.
     pub fn hide_added(&mut self, relation: &QualifiedName, context: Context<'_>) {
         if let Some((_, count)) = context.shapes.into_iter().flatten().find(|(name, _)| name == relation) {
@@ -133,7 +127,8 @@ impl Scope {
         });
         self.keys.extend(shifted);
         self.scalars.extend(other.scalars);
-        self.optional.extend(other.optional);
+        let shifted = |optional: Optional| Optional { witness: optional.witness.map(|at| at + width), ..optional };
+        self.optional.extend(other.optional.into_iter().map(shifted));
         self.added.extend(other.added.into_iter().map(|column| Named { position: column.position + width, ..column }));
         self.locks.extend(other.locks.into_iter().map(|(position, lock)| (position + width, lock)));
     }

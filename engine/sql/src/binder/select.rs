@@ -18,6 +18,7 @@ use crate::algebra::{Binary, Expr, Node, PARTS_OF_OPERATOR, PlanBudget, SortKey}
 use crate::error::{Error, SqlState};
 use crate::functions::window::WindowFunction;
 use crate::functions::{Form, Function};
+use crate::schema::ANY_LENGTH;
 use crate::syntax::ast::{self, Item};
 use crate::system::type_in_catalog;
 use crate::types::{Column, DataType, Value};
@@ -40,7 +41,8 @@ impl Binder<'_> {
         ties: Option<Expr>,
         context: Context<'_>,
     ) -> Result<Query> {
-        let from = self.from(&select.from, context)?;
+        let whole_rows = super::optional::whole_rows(select, order_by);
+        let from = self.from(&select.from, Context { whole_rows: Some(&whole_rows), ..context })?;
         let (mut node, scope) = (from.node, from.scope);
         if let Some(filter) = &select.filter {
             let mut predicate = self.scoped(&scope, context, "WHERE").condition(filter, "WHERE")?;
@@ -66,7 +68,9 @@ impl Binder<'_> {
             .transpose()?;
         let mut keys = Vec::with_capacity(order_by.len());
         for order in order_by {
-            keys.push(order_key(order, scoped, &items)?);
+            let (key, datatype) = order_key(order, scoped, &items)?;
+            self.check_order(datatype)?;
+            keys.push(key);
         }
         let mut firsts = first_rows(select, &keys, ties, scoped, &items)?;
         let grouping = Grouping { keys: groups, sets: select.sets.clone(), calls: aggregates.calls.into_inner() };
@@ -168,7 +172,7 @@ fn first_rows(
     items: &[Selected],
 ) -> Result<Vec<(WindowFunction, Vec<Expr>, Expr)>> {
     let key = |expr: &ast::Expr| {
-        Ok(order_key(&ast::Order { expr: expr.clone(), descending: false, nulls_first: false }, scoped, items)?.expr)
+        Ok(order_key(&ast::Order { expr: expr.clone(), descending: false, nulls_first: false }, scoped, items)?.0.expr)
     };
     let on = select.distinct_on.iter().map(key).collect::<Result<Vec<_>>>()?;
     let budget = &scoped.binder.budget;
@@ -361,7 +365,7 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
                     _ => type_in_catalog(datatype.element()).to_string(),
                 }
             }
-            ast::Expr::Cast(_, to) if to.max_length.is_some() => "left".to_string(),
+            ast::Expr::Cast(_, to) if to.max_length.is_some_and(|most| most != ANY_LENGTH) => "left".to_string(),
             ast::Expr::Case { .. } => "case".to_string(),
             ast::Expr::Exists(_) => "exists".to_string(),
             ast::Expr::Scalar(query) => {
@@ -466,14 +470,15 @@ fn group_key(group: &ast::Expr, scoped: Scoped<'_, '_>, items: &[Selected]) -> R
 }
 
 /// Binds a key of ORDER BY: an ordinal, the name of an output column, or an expression over the input rows.
-fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<SortKey> {
+fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> Result<(SortKey, Option<DataType>)> {
     scoped.binder.budget.spend(items.len())?;
     scoped.binder.budget.grow(1)?;
     let ast::Order { expr, descending, nulls_first } = order;
     let own = scoped.own_column(expr);
     let expr = own.as_ref().unwrap_or(expr);
+    let of_item = |item: &Selected| Typed::new(item.expr.clone(), item.output.datatype);
     let key = match expr {
-        ast::Expr::Literal(Value::Integer(n)) => items[ordinal(*n, items.len(), "ORDER BY")?].expr.clone(),
+        ast::Expr::Literal(Value::Integer(n)) => of_item(&items[ordinal(*n, items.len(), "ORDER BY")?]),
         ast::Expr::Literal(value) if !matches!(value, Value::Null) => {
             let message = "a constant in ORDER BY must be the position of a column";
             return Err(Error::new(SqlState::SYNTAX_ERROR, message).into());
@@ -486,12 +491,12 @@ fn order_key(order: &ast::Order, scoped: Scoped<'_, '_>, items: &[Selected]) -> 
                 let error = Error::new(SqlState::AMBIGUOUS_COLUMN, format!("ORDER BY {name:?} is ambiguous"));
                 return Err(error.at(expr.position()).into());
             }
-            first.expr.clone()
+            of_item(first)
         }
-        expr if let Some(item) = items.iter().find(|item| item.written.as_ref() == Some(expr)) => item.expr.clone(),
-        expr => Scoped { clause: "ORDER BY", ..scoped }.bind(expr)?.expr,
+        expr if let Some(item) = items.iter().find(|item| item.written.as_ref() == Some(expr)) => of_item(item),
+        expr => Scoped { clause: "ORDER BY", ..scoped }.bind(expr)?,
     };
-    Ok(SortKey { expr: key, descending: *descending, nulls_first: *nulls_first })
+    Ok((SortKey { expr: key.expr, descending: *descending, nulls_first: *nulls_first }, key.datatype))
 }
 
 /// Adds a projection, unless it would return exactly the columns of `input`.

@@ -9,7 +9,8 @@ use crate::functions::routine::Called;
 use crate::names::QualifiedName;
 use crate::schema::{Declared, Routine, Shape, Type};
 use crate::syntax::ast::{BaseType, Name, RoutineType, TypeName};
-use crate::types::DataType;
+use crate::syntax::edition::Edition;
+use crate::types::{DataType, Dialect, Element};
 
 impl Binder<'_> {
     /// The type in a signature. As in PostgreSQL, it has no length and no digits.
@@ -20,7 +21,8 @@ impl Binder<'_> {
         Ok(match &self.variable_type(datatype)? {
             Type::Limited(column) if let Some(domain) = column.details.domain_name() => Declared::Domain(domain),
             other => Declared::Plain(match other.datatype() {
-                Some(DataType::Char(_)) => DataType::Char(0),
+                Some(DataType::Char(_) | DataType::Padded) => DataType::Char(0),
+                Some(DataType::Array(Element::Padded)) => DataType::Array(Element::Char(0)),
                 other => other.unwrap_or(DataType::Text),
             }),
         })
@@ -71,6 +73,15 @@ impl Binder<'_> {
         })
     }
 
+    /// Like [`Binder::actual`]. A CHAR in a signature has no length, so its values keep their own padding.
+    pub(super) fn actual_in(&self, routine: &Routine, declared: &Declared, element: Option<DataType>) -> Result<Type> {
+        let is_strict = routine.dialect == Dialect::Postgres && Edition::of(&routine.body) == Edition::Second;
+        if is_strict && *declared == Declared::Plain(DataType::Char(0)) {
+            return Ok(DataType::Padded.into());
+        }
+        self.actual(declared, element)
+    }
+
     fn shape_of(&self, relation: &QualifiedName) -> Result<Arc<Shape>> {
         match self.catalog.object(relation)? {
             Some(Object::Table(table)) => Ok(Shape::of_table(&table)),
@@ -99,7 +110,7 @@ impl Binder<'_> {
 
     pub fn called(&self, name: &QualifiedName, routine: Routine, element: Option<DataType>) -> Result<Called> {
         self.catalog.check_old_routine(name, &routine)?;
-        let types = routine.parameters.iter().map(|parameter| self.actual(&parameter.datatype, element));
+        let types = routine.parameters.iter().map(|parameter| self.actual_in(&routine, &parameter.datatype, element));
         let types = types.collect::<Result<Vec<_>>>()?;
         let outputs = routine.parameters.iter().zip(&types).filter(|(parameter, _)| parameter.mode.is_output());
         let outputs = Shape::new(outputs.zip(1..).map(|((output, datatype), number)| {
@@ -108,7 +119,7 @@ impl Binder<'_> {
         let returns = match (&routine.returns, outputs.types.len()) {
             (None | Some(Declared::Void), 0) => None,
             (None, _) | (_, 2..) => Some(Type::Row(outputs)),
-            (Some(declared), _) => Some(self.actual(declared, element)?),
+            (Some(declared), _) => Some(self.actual_in(&routine, declared, element)?),
         };
         self.uses.routines.borrow_mut().push(routine.id);
         let (name, gives_rows) = (name.name.as_str().into(), routine.returns_set);

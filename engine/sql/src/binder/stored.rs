@@ -48,11 +48,12 @@ impl Binder<'_> {
         name: &QualifiedName,
         routine: &Routine,
     ) -> Result<(Query, Vec<Spelling>)> {
-        let ast::Node::Query(query) = parse_in_routine(text)?.node else {
+        let ast::Node::Query(query) = parse_in_routine(text, Edition::of(text))?.node else {
             return Err(Error::unsupported("a write in RETURN").into());
         };
         let inputs = routine.parameters.iter().filter(|parameter| parameter.mode.is_input()).map(|parameter| {
-            let variable = Variable::new(&parameter.name, self.actual(&parameter.datatype, None)?, Value::Null);
+            let variable =
+                Variable::new(&parameter.name, self.actual_in(routine, &parameter.datatype, None)?, Value::Null);
             Ok(Variable { label: Some(name.name.as_str().into()), ..variable })
         });
         let variables = Stack::of_parameters(inputs.collect::<Result<Vec<_>>>()?);

@@ -38,13 +38,13 @@ impl Typed {
     }
 
     pub fn is_char(&self) -> bool {
-        matches!(self.datatype, Some(DataType::Char(_)))
+        matches!(self.datatype, Some(DataType::Char(_) | DataType::Padded))
     }
 
-    /// Converts a VARCHAR(n) for a comparison with a CHAR, in which the trailing spaces of neither side count.
+    /// Converts a VARCHAR for a comparison with a CHAR, in which the trailing spaces of neither side count.
     pub fn beside_char(self) -> Result<Self> {
         let is_varchar = self.datatype == Some(DataType::Text) && self.modifiers.has_length();
-        if is_varchar { self.cast(DataType::Char(0)) } else { Ok(self) }
+        if is_varchar || self.datatype == Some(DataType::Padded) { self.cast(DataType::Char(0)) } else { Ok(self) }
     }
 
     /// Uses the expression as a condition of `clause`; an error if it is not BOOLEAN.
@@ -62,6 +62,15 @@ impl Typed {
     /// Casts to a type, unless the expression has it. A literal is cast right away, so an invalid one is an error
     /// even where it would never be evaluated.
     pub fn cast(self, to: DataType) -> Result<Self> {
+        if to.element() == DataType::Padded && matches!(self.datatype.map(DataType::element), Some(DataType::Char(1..)))
+        {
+            return super::cast::padded(self)
+                .map_err(|failure| match failure {
+                    Failure::Sql(error) => error,
+                    Failure::Storage(error) => unreachable!("there is no storage to fail: {error}"),
+                })?
+                .cast(to);
+        }
         let expr = match (self.expr, self.datatype) {
             (expr, Some(from)) if from.cost_to(to) == Some(0) => expr,
             (Expr::Constant(value), from) if from.is_none_or(|from| from.is_basic() || from.casts_to(to)) => {

@@ -87,7 +87,7 @@ impl Scoped<'_, '_> {
         }
         let (over, inner) = (completed(over, &query.windows, &self.binder.budget)?, self.within_window());
         let (frame, offsets) = over.frame.unwrap_or_default();
-        let keys = over.order_by.iter().map(|key| inner.bind(&key.expr)).collect::<Result<Vec<_>>>()?;
+        let keys = over.order_by.iter().map(|key| inner.sort_key(&key.expr)).collect::<Result<Vec<_>>>()?;
         let order: Vec<_> = over.order_by.iter().map(|key| (key.descending, key.nulls_first)).collect();
         let edges = inner.edges(frame, &offsets, &keys, order.first().is_some_and(|order| order.0))?;
         let sorted = inner.bind_all(&over.partition)?.into_iter().chain(keys).map(|key| key.expr);

@@ -133,6 +133,10 @@ impl Change<'_> {
 
 /// A NULL is computed when the index is loaded. Other values are compared by their bytes, because 1.0 equals 1.00.
 fn is_outdated(old: &Row, new: &Row, column: usize) -> bool {
-    let bytes = |values: &Row| row::encode(slice::from_ref(&values[column]));
+    let bytes = |values: &Row| match &values[column] {
+        // This pattern matches -0.0 too, which has the same key.
+        Value::Float(0.0) => row::encode(&[Value::Float(0.0)]),
+        value => row::encode(slice::from_ref(value)),
+    };
     old[column] != Value::Null && bytes(old) != bytes(new)
 }

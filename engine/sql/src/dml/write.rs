@@ -14,7 +14,7 @@ use crate::schema::keys::{RowKey, encode_into};
 use crate::schema::{Column, Index, Row, Table, row};
 use crate::settings::allowance::check_cancelled;
 use crate::syntax::edition::unmarked;
-use crate::types::Value;
+use crate::types::{Dialect, Value};
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{Read, Transaction};
 
@@ -135,6 +135,7 @@ pub(super) fn enforce<'k>(
 
 #[inline]
 pub(super) fn check_value(table: &Table, column: &Column, value: &mut Value) -> Result<()> {
+    let keeps_sign = || table.dialect == Dialect::Postgres && !column.dropped;
     match value {
         Value::Null if !column.nullable => {
             let message = format!(
@@ -147,9 +148,9 @@ pub(super) fn check_value(table: &Table, column: &Column, value: &mut Value) -> 
             return Err(error.with_field(Field::Column, &column.name).into());
         }
         Value::Null | Value::Integer(_) => {}
-        // -0 becomes 0, and all NaNs become one, so that values with equal keys are equal.
-        Value::Float(x) => *value = Value::float(*x + 0.0),
-        Value::Real(x) => *x += 0.0,
+        // All NaNs become one. -0 becomes 0 too, except where a table of PostgreSQL's dialect shows it.
+        Value::Float(x) => *value = Value::float(if keeps_sign() { *x } else { *x + 0.0 }),
+        Value::Real(x) => *x = if keeps_sign() { *x } else { *x + 0.0 },
         _ if let Some(digits) = column.details.digits => *value = value.fit(digits)?,
         _ => fit_length(value, column)?,
     }

@@ -7,10 +7,10 @@
 
 use std::f64::consts::PI;
 
-use super::{Function, Scalar, functions};
+use super::{Function, Scalar, functions, time};
 use crate::error::{Error, SqlState};
 use crate::syntax::ast::Binary;
-use crate::types::DataType;
+use crate::types::{DataType, Value};
 
 type Result<T> = std::result::Result<T, Error>;
 
@@ -41,15 +41,13 @@ pub(crate) static UNCHECKED_CAST: &[Scalar] = functions! {
 };
 
 impl Function {
-    /// Its twin with the errors of PostgreSQL, or else itself.
+    /// Its twin with the errors of PostgreSQL, or with its roundings, or else itself. `first` is the first argument, if it is constant.
     #[must_use]
-    pub(crate) fn checked(self) -> Self {
-        match self {
-            Self::Scalar(own) if let Some(twin) = twin(own, FUNCTIONS).filter(|_| own.is_built_in()) => {
-                Self::Scalar(twin)
-            }
-            other => other,
-        }
+    pub(crate) fn checked(self, first: Option<&Value>) -> Self {
+        let Self::Scalar(own) = self else { return self };
+        // Without a twin, `date_part('year', …)` still matches an older index.
+        let twins = if own.name == "date_part" && time::may_round(own, first) { time::IN_STEPS } else { FUNCTIONS };
+        Self::Scalar(twin(own, twins).filter(|_| own.is_built_in()).unwrap_or(own))
     }
 
     /// A function that has the same result wherever this one has any.

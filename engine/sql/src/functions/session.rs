@@ -50,6 +50,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         let pad = |text: &Value| if let Value::Text(text) = text { padded(text, length) } else { Value::Null };
         Value::Array(texts.iter().map(pad).collect())
     };
+    "with spaces"(value: Any) -> Text = value.with_spaces(0, crate::types::DataType::Text);
+    "padded fields"(row: Any, lengths: Array) -> First = padded_fields(row, lengths)?;
     "grouping"(.._keys: Any) -> Int4, with_nulls =
         Err::<Value, _>(Error::new(SqlState::GROUPING_ERROR, "GROUPING needs a query with GROUP BY"))?;
     "second value"(_first: Any, second: Common) -> Common, with_nulls = second.clone();
@@ -141,4 +143,17 @@ fn set(caller: Caller<'_>, name: &str, value: &str, local: bool) -> Result<Optio
     let setting = Setting { name: Some(name.to_ascii_lowercase()), value: Some(value.into()), local };
     caller.set(setting)?;
     Ok(caller.setting(name))
+}
+
+/// A row whose CHAR fields have their padding. A length of 0 stands for a field of another type.
+fn padded_fields(row: &Value, lengths: &[Value]) -> Result<Value, Error> {
+    let Value::Record(record) = row else { return Err(super::mismatch("padded fields", &[row])) };
+    let mut values = record.values.clone();
+    for (value, length) in values.iter_mut().zip(lengths) {
+        if let Value::Integer(length @ 1..) = *length {
+            super::check_length(value.parts().len().max(1).saturating_mul(length as usize))?;
+            *value = value.with_spaces(length as usize, crate::types::DataType::Padded);
+        }
+    }
+    Ok(Value::Record(crate::types::Record { names: record.names.clone(), values }.into()))
 }

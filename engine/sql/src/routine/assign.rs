@@ -25,7 +25,15 @@ impl Frame<'_> {
                 value.cast_for(*to, self.caller())
             }
             (Type::Plain(Some(to)), _) => value.cast_for(DataType::Text, self.caller())?.cast_for(*to, self.caller()),
-            (Type::Row(shape), Value::Record(record)) => self.convert_row(record.values.clone(), shape),
+            (Type::Row(shape), Value::Record(record)) => {
+                // A row of the same type keeps its NULLs, which an outer join or a new variable may have given it.
+                if record.names.as_ref() != Some(&shape.names) {
+                    let fields =
+                        shape.types.iter().zip(&record.values).filter(|(_, value)| matches!(value, Value::Null));
+                    fields.into_iter().try_for_each(|(to, _)| self.convert(Value::Null, to).map(drop))?;
+                }
+                self.convert_row(record.values.clone(), shape)
+            }
             _ => fail(SqlState::DATATYPE_MISMATCH, format!("a row is expected, but the value is {value}")),
         }
     }
@@ -133,7 +141,8 @@ impl Frame<'_> {
         if let (Type::Row(to), true) = (self.variables.datatype(place), is_found) {
             self.check_nulls(&row, shape, &to.types)?;
         }
-        let value = self.convert(shape.record(row), self.variables.datatype(place))?;
+        let to = self.variables.datatype(place);
+        let value = self.convert(as_row_of(to, shape, row), to)?;
         let variable = &mut self.variables[place.slot];
         variable.check_assignment(&value)?;
         variable.value = value;
@@ -203,12 +212,26 @@ impl Frame<'_> {
         let is_row = self.returns.and_then(Type::datatype) == Some(DataType::Record);
         match shape.types[..] {
             [Type::Record(_)] => {}
-            _ if is_row => return rows.into_iter().try_for_each(|row| self.give(shape.record(row))),
+            _ if let Some(to) = self.returns.filter(|_| is_row) => {
+                return rows.into_iter().try_for_each(|row| self.give(as_row_of(to, &shape, row)));
+            }
+            [ref from]
+                if let Some(DataType::Char(length)) = from.datatype()
+                    && self.returns == Some(&DataType::Padded.into()) =>
+            {
+                let padded = |value: Value| value.with_spaces(length as usize, DataType::Padded);
+                return rows.into_iter().flatten().try_for_each(|value| self.add_result(padded(value)));
+            }
             [_] => {}
             _ => return wrong_width(shape.types.len(), 1),
         }
         rows.into_iter().flatten().try_for_each(|value| self.add_result(value))
     }
+}
+
+/// The row of a query, whose NULLs [`Frame::check_nulls`] has seen. With the names of its target, they are not checked again.
+fn as_row_of(to: &Type, own: &Shape, row: Row) -> Value {
+    if let Type::Row(to) = to { to.record(row) } else { own.record(row) }
 }
 
 fn wrong_width(given: usize, wanted: usize) -> Result<()> {

@@ -11,7 +11,7 @@ use crate::syntax::ast::program::{Body, Sql};
 use crate::syntax::ast::{Node, Setting};
 use crate::syntax::edition::Edition;
 use crate::syntax::parse_body;
-use crate::types::{DataType, Value};
+use crate::types::{DataType, Dialect, Value};
 use engine_mvcc::Transaction;
 
 impl Interpreter for Programs {
@@ -46,6 +46,11 @@ impl Interpreter for Programs {
 }
 
 impl Called {
+    /// That of its grammar. The dialect `orrery` has only the first one.
+    pub(super) fn edition(&self) -> Edition {
+        if self.routine.dialect == Dialect::Postgres { Edition::of(&self.routine.body) } else { Edition::First }
+    }
+
     /// The results of a strict routine that gets a NULL.
     #[inline(never)]
     fn skip<'a>(&'a self, args: Row, frame: &mut Frame<'a>) -> Result<Vec<Value>> {
@@ -166,7 +171,7 @@ impl Called {
         frame.is_volatile = true;
         let mut last = None;
         for sql in statements {
-            let statement = crate::syntax::parse_in_routine(&sql.text)?;
+            let statement = crate::syntax::parse_in_routine(&sql.text, self.edition())?;
             last = if matches!(statement.node, Node::Transaction(_)) { None } else { frame.plan(&statement)? };
         }
         let given = last.as_ref().and_then(|last| last.shape.as_ref()).map_or(&[][..], |shape| &shape.types);

@@ -185,7 +185,7 @@ impl<'a> Frame<'a> {
             return Ok(Some(planned));
         }
         self.count_parsing(&sql.text)?;
-        let planned = self.plan(&parse_in_routine(&sql.text)?)?;
+        let planned = self.plan(&parse_in_routine(&sql.text, self.called.edition())?)?;
         self.plans[sql.number].write().clone_from(&planned);
         Ok(planned)
     }
@@ -200,7 +200,7 @@ impl<'a> Frame<'a> {
             return fail(SqlState::NULL_NOT_ALLOWED, "the text of EXECUTE is NULL");
         };
         self.count_parsing(&text)?;
-        let statements = parse_all_in_routine(&text)?;
+        let statements = parse_all_in_routine(&text, self.called.edition())?;
         let mut using = Stack::of_parameters(values.map(|(value, datatype)| Variable::new("", datatype, value)));
         using.tables.clone_from(&self.variables.tables);
         let own = std::mem::replace(&mut self.variables, using);

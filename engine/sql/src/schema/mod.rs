@@ -178,7 +178,15 @@ impl Table {
     }
 }
 
+/// As [`Column::max_length`], it stands for a VARCHAR without a length. Unlike TEXT, that compares with a CHAR as a CHAR does.
+pub(crate) const ANY_LENGTH: u64 = u64::MAX;
+
 impl Column {
+    /// The most characters that a value can have.
+    pub(crate) fn length_limit(&self) -> Option<u64> {
+        self.max_length.filter(|most| *most != ANY_LENGTH)
+    }
+
     /// The column as a view or an index has it.
     pub(crate) fn without_constraints(&self) -> Self {
         let details = Details { identity: None, ..self.details.clone() };

@@ -18,6 +18,11 @@ impl Modifiers {
         Self(has_any.then(|| Arc::new(Column { name: String::new(), ..column.without_constraints() })))
     }
 
+    /// Those of a VARCHAR without a length.
+    pub fn varchar() -> Self {
+        Self::of_column(&Column { max_length: Some(super::ANY_LENGTH), ..Column::new("", DataType::Text) })
+    }
+
     pub fn of_type(datatype: &Type) -> Self {
         if let Type::Limited(column) = datatype { Self::of_column(column) } else { Self::default() }
     }

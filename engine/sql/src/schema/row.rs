@@ -29,17 +29,13 @@ const TEXT: u8 = 13;
 const LONG: u8 = 255;
 const OTHER: u8 = 0xff;
 
-/// Encodes a row. Negative zero is stored as zero.
+/// Encodes a row.
 pub fn encode(row: &[Value]) -> Vec<u8> {
     let usual_size = |value: &Value| if let Value::Text(text) = value { 4 + text.len() } else { 9 };
     let mut bytes = Vec::with_capacity(2 + row.iter().map(usual_size).sum::<usize>());
     length_into(&mut bytes, row.len());
     for value in row {
-        match value {
-            // This pattern matches -0.0 too.
-            Value::Float(0.0) => encode_into(&mut bytes, &Value::Float(0.0)),
-            value => encode_into(&mut bytes, value),
-        }
+        encode_into(&mut bytes, value);
     }
     bytes
 }

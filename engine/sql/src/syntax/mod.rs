@@ -35,6 +35,7 @@ pub(crate) use grammar::transaction::isolation;
 pub(crate) use lexer::{Lexer, Token, TokenKind};
 pub(crate) use parser::{MAX_NAME, Parser};
 pub(crate) use plpgsql::parse_body;
+pub(crate) use rewrite::commons::bare_names;
 pub(crate) use rewrite::row::compare_rows;
 
 use crate::error::{Error, SqlState};
@@ -83,13 +84,13 @@ pub fn parse_all_within(sql: &str, limits: Limits) -> Result<Vec<Statement>> {
 }
 
 /// Like [`parse`], for a statement in the body of a routine.
-pub(crate) fn parse_in_routine(text: &str) -> Result<Statement> {
-    stored(text, Origin::Routine, only_statement)
+pub(crate) fn parse_in_routine(text: &str, edition: Edition) -> Result<Statement> {
+    stored(text, Origin::Routine, |parser| only_statement(parser.in_edition(edition)))
 }
 
 /// Like [`parse_all`], for the body of a routine.
-pub(crate) fn parse_all_in_routine(text: &str) -> Result<Vec<Statement>> {
-    stored(text, Origin::Routine, statements)
+pub(crate) fn parse_all_in_routine(text: &str, edition: Edition) -> Result<Vec<Statement>> {
+    stored(text, Origin::Routine, |parser| statements(parser.in_edition(edition)))
 }
 
 /// Parses an expression that the schema stores as text.
@@ -115,9 +116,9 @@ pub(crate) fn may_be_return(body: &str) -> Result<bool> {
 }
 
 /// Parses a whole stored text. Its length was checked when it was stored, perhaps by a session with higher limits.
-fn stored<T>(text: &str, origin: Origin, whole: fn(&mut Parser<'_>) -> Result<T>) -> Result<T> {
+fn stored<T>(text: &str, origin: Origin, whole: impl FnOnce(&mut Parser<'_>) -> Result<T>) -> Result<T> {
     let mut parser = Parser::new(text, Limits { length: usize::MAX, depth: MAX_DEPTH })?;
-    parser.origin = origin;
+    (parser.origin, parser.edition) = (origin, Edition::First);
     let whole = whole(&mut parser)?;
     parser.finish().map(|()| whole)
 }

@@ -8,6 +8,7 @@
 //! counts the parser's own recursion. That misses `1 + 1 + 1 …`, which a loop parses into a tree with a level for each
 //! operator. So [`Parser::deepen`] counts the levels of the tree as it grows.
 
+use super::edition::Edition;
 use super::interrupt::count_step;
 use super::keyword::Keyword;
 use super::lexer::{Lexer, Token, TokenKind};
@@ -34,6 +35,8 @@ pub struct Parser<'t> {
     height: usize,
     max_height: usize,
     pub(super) origin: Origin,
+    /// That of the grammar. Texts of the schema are spelled for the first one.
+    pub(super) edition: Edition,
     /// Whether NOT NULL and COLLATE are options of a column here, and no operators.
     pub(super) is_in_column_default: bool,
     /// Whether CREATE and GRANT begin the next object of CREATE SCHEMA here, and are no aliases.
@@ -88,6 +91,7 @@ impl<'t> Parser<'t> {
             height: 0,
             max_height: limits.depth.min(MAX_DEPTH),
             origin: Origin::Client,
+            edition: Edition::default(),
             is_in_column_default: false,
             is_in_schema: false,
             notes: None,
@@ -98,6 +102,11 @@ impl<'t> Parser<'t> {
             as_of: None,
             grouping_members: 0,
         })
+    }
+
+    pub(super) fn in_edition(&mut self, edition: Edition) -> &mut Self {
+        self.edition = edition;
+        self
     }
 
     /// The next token.

@@ -160,7 +160,7 @@ fn column_type(listing: &Listing, column: &Column) -> Known {
     let (precision, scale) = column.details.digits.map(|(all, scale)| (i64::from(all), i64::from(scale))).unzip();
     let length = column.max_length.and_then(|length| i32::try_from(length).ok()).map(i64::from);
     let figures = match column.datatype {
-        DataType::Text | DataType::Char(_) => row! {
+        DataType::Text | DataType::Char(_) | DataType::Padded => row! {
             character_maximum_length: length, character_octet_length: length.map_or(1 << 30, |n| (4 * n).min(1 << 30)),
         },
         DataType::Int2 | DataType::Int4 | DataType::Integer => {

@@ -8,6 +8,7 @@ use super::{BLOCK, FIRST, Item, Kind, Known, Listing, OWNER, Reader, extensions,
 use crate::catalog::Catalog;
 use crate::error::Failure;
 use crate::names::{QualifiedName, name_parts, quote};
+use crate::schema::ANY_LENGTH;
 use crate::schema::Column;
 use crate::syntax::ast::{BaseType, Expr};
 use crate::syntax::parse_expression;
@@ -270,7 +271,7 @@ impl DataType {
         match (self, self.element()) {
             (_, Self::Enum(id)) => (oid(id) + i64::from(self.is_array())) as u32,
             (Self::Array(_), element) => built_in(element).array as u32,
-            (Self::Char(1..), _) => Self::Char(0).oid(),
+            (Self::Char(1..) | Self::Padded, _) => Self::Char(0).oid(),
             _ => OIDS.iter().find(|(of, _)| *of == self).expect("it is in the list").1,
         }
     }
@@ -344,6 +345,7 @@ pub fn of<'l>(listing: &'l Listing, column: &Column) -> (&'l Type, i64) {
 /// Those of texts and NUMERIC count a header of four bytes.
 fn modifier(column: &Column) -> i64 {
     match (column.max_length, column.details.digits) {
+        (Some(ANY_LENGTH), _) => -1,
         (Some(length), _) => i64::try_from(length).unwrap_or(i64::MAX).saturating_add(4),
         (_, Some((precision, scale))) if column.datatype.element() == DataType::Numeric => {
             (i64::from(precision) << 16 | i64::from(scale) & 0x7ff) + 4

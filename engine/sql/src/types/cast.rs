@@ -103,9 +103,8 @@ impl Value {
             (Self::Text(text), to) => parse(&text, to, context)?,
             (Self::Special(value), to) if let Some(cast) = value.cast(to) => cast,
             (Self::TimestampTz(time), To::TimeTz) => TimeTz::at(time, context.zone()?)?.into(),
-            (value, To::Char(_) | To::Letter | To::CiText | To::TimeTz) | (value @ Self::Special(_), _) => {
-                value.cast_for(To::Text, context)?.cast_for(to, context)?
-            }
+            (value, To::Char(_) | To::Letter | To::CiText | To::Padded | To::TimeTz)
+            | (value @ Self::Special(_), _) => value.cast_for(To::Text, context)?.cast_for(to, context)?,
             (Self::Boolean(b), To::Text) => if b { "true" } else { "false" }.into(),
             (value, To::Text) if value.datatype().is_some_and(To::has_style) => {
                 value.shown_to(context)?.to_string().into()
@@ -300,6 +299,7 @@ fn parse(text: &str, to: DataType, context: impl CastContext) -> Result<Value, F
             inet => return Err(invalid().with_hint(format!("the network is {:#}", inet.network())).into()),
         },
         DataType::CiText => Special::CiText(text.into()).into(),
+        DataType::Padded => Special::Padded(text.into()).into(),
         DataType::Xml => validate_xml(text).map(|()| Special::Xml(text.into()))?.into(),
         DataType::Ltree => Ltree::parse(text)?.into(),
         DataType::TimeTz => TimeTz::parse(word, context)?.into(),

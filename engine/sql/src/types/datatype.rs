@@ -101,6 +101,8 @@ types! {
     Xml = "XML",
     Ltree = "LTREE",
     TimeTz = "TIMETZ",
+    /// CHAR without a length, whose values keep their trailing spaces. Comparisons ignore these.
+    Padded = "BPCHAR",
 }
 
 impl Dialect {
@@ -199,6 +201,7 @@ impl DataType {
             (Self::Numeric, Self::Float) | (Self::Timestamp, Self::TimestampTz) | (Self::Time, Self::Interval) => 4,
             (Self::Int2 | Self::Int4 | Self::Integer | Self::Numeric, Self::Real) => 5,
             (Self::Cidr, Self::Inet) | (Self::CiText, Self::Text) => 1,
+            (Self::Padded, Self::Text) | (Self::Char(_), Self::Padded) => 1,
             (Self::Time, Self::TimeTz) => 5,
             (Self::Array(_), Self::Array(_)) => self.element().cost_to(to.element())?,
             _ => return None,
@@ -214,8 +217,8 @@ impl DataType {
     pub(crate) fn assigns_to(self, to: Self) -> bool {
         match (self, to) {
             (Self::Array(_), Self::Array(_)) => self.element().assigns_to(to.element()),
-            (_, Self::Text | Self::Char(_))
-            | (Self::Char(_), Self::CiText)
+            (_, Self::Text | Self::Char(_) | Self::Padded)
+            | (Self::Char(_) | Self::Padded, Self::CiText)
             | (Self::TimestampTz, Self::TimeTz)
             | (Self::Json | Self::Jsonb, Self::Json | Self::Jsonb)
             | (Self::Timestamp | Self::TimestampTz, Self::Time) => true,
@@ -227,7 +230,7 @@ impl DataType {
     pub(crate) fn casts_to(self, to: Self) -> bool {
         match (self.widest(), to.widest()) {
             (Self::Array(_), Self::Array(_)) => self.element().casts_to(to.element()),
-            (Self::Text | Self::CiText, _)
+            (Self::Text | Self::CiText | Self::Padded, _)
             | (_, Self::CiText)
             | (Self::Boolean, Self::Integer)
             | (Self::Integer | Self::Jsonb, Self::Boolean) => true,

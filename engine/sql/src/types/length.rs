@@ -1,6 +1,7 @@
 //! Applies the n of VARCHAR(n) and CHAR(n) to a text, or to each text of an array.
 
-use super::Value;
+use super::special::Special;
+use super::{DataType, Value};
 
 impl Value {
     /// Keeps the first `length` characters, as a CAST does.
@@ -10,6 +11,19 @@ impl Value {
             Self::Array(values) => Self::Array(values.iter().map(|value| value.cut(length)).collect()),
             other => other.clone(),
         }
+    }
+
+    /// The texts of a CHAR or a [`DataType::Padded`] with all their spaces, as values of another type. It is TEXT or that one.
+    pub(crate) fn with_spaces(&self, length: usize, to: DataType) -> Self {
+        let text = match self {
+            Self::Array(values) => {
+                return Self::Array(values.iter().map(|value| value.with_spaces(length, to)).collect());
+            }
+            Self::Null => return Self::Null,
+            Self::Text(text) => format!("{text}{}", " ".repeat(length.saturating_sub(text.chars().count()))),
+            padded => padded.to_string(),
+        };
+        if to == DataType::Padded { Special::Padded(text.into()).into() } else { text.into() }
     }
 
     /// Cuts for an assignment, which may only drop spaces. Returns false, and changes nothing, if the value is too long.

@@ -24,7 +24,7 @@ pub enum Volatility {
 impl Volatility {
     pub(crate) fn of_cast(from: DataType, to: DataType) -> Self {
         use DataType::{Array, Date, Enum, Interval, Record, Time, TimeTz, Timestamp, TimestampTz, Xml};
-        let is_text = |of: DataType| of.widest() == DataType::Text || of == DataType::CiText;
+        let is_text = |of: DataType| of.widest() == DataType::Text || matches!(of, DataType::CiText | DataType::Padded);
         let is_stable = match (from, to) {
             _ if from == to => false,
             (Array(_), Array(_)) => return Self::of_cast(from.element(), to.element()),

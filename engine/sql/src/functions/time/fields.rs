@@ -43,6 +43,17 @@ impl Field {
         }))
     }
 
+    /// Like [`Field::float`], but the fraction of a second is rounded before it is added to the seconds.
+    pub fn in_steps(self, name: &str) -> Option<f64> {
+        match self {
+            Self::Decimal(micros, scale) if Unit::parse(name) != Some(Unit::Epoch) => {
+                let (fraction, one) = (micros % i128::from(SECOND), f64::from(10_u32.pow(scale.into())));
+                Some((micros - fraction) as f64 / one + fraction as f64 / one)
+            }
+            other => other.float(),
+        }
+    }
+
     pub fn float(self) -> Option<f64> {
         match self {
             Self::Whole(n) => Some(n as f64),
@@ -105,6 +116,16 @@ pub fn of_interval(name: &str, interval: Interval) -> Result<Field> {
             (_, None) => clock_field(unit, interval.micros)?,
         })
     })
+}
+
+/// The epoch is the sum of the time, the years, the months and the days, and each sum is rounded.
+pub fn of_interval_in_steps(name: &str, interval: Interval) -> Result<Option<f64>> {
+    if Unit::parse(name) != Some(Unit::Epoch) {
+        return Ok(of_interval(name, interval)?.in_steps(name));
+    }
+    let parts = [(interval.months / 12, 365.25), (interval.months % 12, 30.0), (interval.days, 1.0)];
+    let add = |sum: f64, (count, days): (i32, f64)| sum + days * 86_400.0 * f64::from(count);
+    Ok(Some(parts.into_iter().fold(interval.micros as f64 / 1e6, add)))
 }
 
 /// Only the fields that never wrap around have a value.

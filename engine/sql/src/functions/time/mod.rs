@@ -13,7 +13,9 @@ mod to_char;
 use super::{Argument, Output, Scalar, functions, mismatch};
 use crate::error::{Error, SqlState};
 use crate::types::DataType;
+use crate::types::Value;
 use crate::types::special::TimeTz;
+use crate::types::time::unit::Unit;
 use crate::types::time::{Timestamp, TimestampTz, Zone};
 use arithmetic::{add, add_days, add_in, add_to_time, age, bin, difference, duration, overlaps, scale, series};
 
@@ -157,3 +159,20 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         (local, None) => local.in_zone(caller.zone()?)?,
     };
 };
+
+/// The twins of `date_part` that round where PostgreSQL does.
+pub(super) static IN_STEPS: &[Scalar] = functions! {
+    "date_part"[caller](field: Text, at: TimestampTz) -> Float = fields::of_instant(field, at, caller.zone()?)?.in_steps(field);
+    "date_part"(field: Text, at: Timestamp) -> Float = fields::of_timestamp(field, at)?.in_steps(field);
+    "date_part"(field: Text, time: Time) -> Float = fields::of_time(field, time)?.in_steps(field);
+    "date_part"(field: Text, interval: Interval) -> Float = fields::of_interval_in_steps(field, interval)?;
+};
+
+/// Whether a signature of `date_part` can differ from its twin for a field. `None` is a field that is not constant.
+pub(super) fn may_round(function: &Scalar, field: Option<&Value>) -> bool {
+    let Some(Value::Text(field)) = field else { return true };
+    match Unit::parse(field) {
+        Some(Unit::Epoch) => function.arguments.contains(&Argument::Is(DataType::Interval)),
+        unit => matches!(unit, Some(Unit::Second | Unit::Millisecond)),
+    }
+}

@@ -11,6 +11,7 @@ use super::primary::{self, Operand};
 use super::{query, types};
 use crate::error::{Error, SqlState};
 use crate::syntax::ast::{Binary, Expr, Is, Quantifier, Unary};
+use crate::syntax::edition::Edition;
 use crate::syntax::keyword::Keyword;
 use crate::syntax::rewrite::{self, array, binary, function, not, row};
 use crate::syntax::{Origin, Parser, Result, TokenKind};
@@ -190,13 +191,24 @@ pub(super) fn prefixed(parser: &mut Parser<'_>) -> Result<Operand> {
         },
         TokenKind::Word if token.keyword == Some(Keyword::Not) && primary::begins(parser, 1) => {
             parser.advance();
-            let limit = if parser.at("EXISTS (") { Precedence::Cast } else { Precedence::Not };
-            not(true, above(parser, limit)?)
+            not(true, if parser.at("EXISTS (") { behind_not_exists(parser) } else { above(parser, Precedence::Not) }?)
         }
         _ => return primary::with_accessors(parser),
     };
     parser.deepen(1)?;
     Ok(Operand::Plain(expr))
+}
+
+/// `NOT EXISTS (…) IS NULL` is `NOT (EXISTS (…) IS NULL)`, as in PostgreSQL. In revision dc04cf0, NOT belonged to EXISTS alone. Texts
+/// in the schema and older routines keep that meaning, so a new text gets parentheses when it is stored.
+fn behind_not_exists(parser: &mut Parser<'_>) -> Result<Expr> {
+    let (start, exists) = (parser.mark(), operand(parser, Precedence::Cast)?);
+    if parser.edition == Edition::First || precedence(parser, 0) <= Some(Precedence::Not) {
+        return exists.into_expr();
+    }
+    let whole = parser.nested(|parser| climb(parser, start, exists, Precedence::Not))?;
+    store_in_parentheses(parser, start)?;
+    whole.into_expr()
 }
 
 fn signed(parser: &mut Parser<'_>) -> Result<Expr> {

@@ -47,6 +47,7 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
 
 /// What follows the name of a table or a materialized view.
 fn definition(parser: &mut Parser<'_>, table: &mut CreateTable, is_temporary: bool, is_view: bool) -> Result<()> {
+    let has_list = parser.at("(");
     let has_only_names = parser.at_nth(2, ",") || parser.at_nth(2, ")");
     let names = if has_only_names {
         parser.enclosed(Parser::identifier)?
@@ -74,6 +75,7 @@ fn definition(parser: &mut Parser<'_>, table: &mut CreateTable, is_temporary: bo
         ["INHERITS", "PARTITION BY", "PARTITION OF", "OF", "ON COMMIT", "USING", "WITHOUT ROWID", "STRICT", "ENGINE"];
     match missing.iter().find(|clause| parser.at(clause)) {
         Some(clause) => Err(parser.unsupported(format!("this CREATE TABLE with {clause}"))),
+        None if !has_list && table.rows.is_none() => Err(parser.expected("\"(\" or AS")),
         None => Ok(()),
     }
 }

@@ -4,6 +4,7 @@ use super::expression::prefixed;
 use super::names;
 use super::primary::{self, Operand};
 use crate::error::{Error, SqlState};
+use crate::schema::ANY_LENGTH;
 use crate::syntax::ast::{BaseType, Expr, Name, TypeName};
 use crate::syntax::keyword::Keyword;
 use crate::syntax::rewrite::{self, function};
@@ -126,7 +127,8 @@ fn named(name: Name) -> TypeName {
         "float4" => DataType::Real,
         "float8" => DataType::Float,
         "numeric" => DataType::Numeric,
-        "text" | "name" | "varchar" | "jsonpath" | "regconfig" | "regdictionary" => DataType::Text,
+        "text" | "name" | "jsonpath" | "regconfig" | "regdictionary" => DataType::Text,
+        "varchar" => return TypeName { max_length: Some(ANY_LENGTH), ..DataType::Text.into() },
         "bpchar" => DataType::Char(0),
         "date" => DataType::Date,
         "time" => DataType::Time,
@@ -194,7 +196,7 @@ fn text(parser: &mut Parser<'_>, is_varying: bool) -> Result<TypeName> {
         return Err(Error::unsupported("VARCHAR(MAX)").with_hint("write TEXT"));
     }
     let length = match modifiers(parser)?[..] {
-        [] if is_varying => return Ok(DataType::Text.into()),
+        [] if is_varying => ANY_LENGTH,
         [] => 1,
         [length @ 1..=i64::MAX] => length.unsigned_abs(),
         _ => return Err(invalid("the length of VARCHAR must be at least 1")),

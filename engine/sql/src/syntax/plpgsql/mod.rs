@@ -12,6 +12,7 @@ mod simple;
 use crate::error::{Error, SqlState};
 use crate::schema::Language;
 use crate::syntax::ast::program::{Body, Precedence, Program, Sql, Target};
+use crate::syntax::edition::Edition;
 use crate::syntax::parser::Origin;
 use crate::syntax::{Limits, Parser, Result, TokenKind, parse_in_routine};
 
@@ -147,7 +148,7 @@ impl<'t> BodyParser<'t> {
         let text = text.into();
         // What is only unsupported may be in a branch that never runs.
         if self.checks
-            && let Err(error) = parse_in_routine(&text)
+            && let Err(error) = parse_in_routine(&text, Edition::default())
             && error.state == SqlState::SYNTAX_ERROR
         {
             return Err(Error { message: format!("{} in {text:?}", error.message), position: None, ..error });

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::error::Error;
 use crate::syntax::Result;
-use crate::syntax::ast::{Body, Common, Expr, From, Item, JoinCondition, Name, Node, Order, Query};
+use crate::syntax::ast::{Body, Common, Expr, From, Item, JoinCondition, Name, Node, Order, Query, Select};
 
 /// Sorts common tables so that each reads only itself and earlier ones. Mutual recursion is an error.
 pub(in crate::syntax) fn ordered(tables: Vec<Common>) -> Result<Vec<Common>> {
@@ -44,6 +44,14 @@ pub(in crate::syntax) fn calls(node: &Node) -> Vec<Name> {
     names.calls
 }
 
+/// The names that stand alone or before `.*` in the expressions of a SELECT, also in its subqueries.
+pub(crate) fn bare_names<'q>(select: &'q Select, order_by: &'q [Order]) -> BTreeSet<&'q str> {
+    let mut names = Names { bare: Some(BTreeSet::new()), ..Names::default() };
+    names.of_select(select);
+    keys(order_by).for_each(|expr| names.of_expr(expr));
+    names.bare.unwrap_or_default()
+}
+
 fn keys(order_by: &[Order]) -> impl Iterator<Item = &Expr> {
     order_by.iter().map(|order| &order.expr)
 }
@@ -55,6 +63,8 @@ struct Names<'q> {
     /// The query's own common tables that are visible at this point. They hide tables of the same name.
     own: Vec<&'q str>,
     calls: Vec<Name>,
+    /// For [`bare_names`].
+    bare: Option<BTreeSet<&'q str>>,
 }
 
 impl<'q> Names<'q> {
@@ -78,19 +88,7 @@ impl<'q> Names<'q> {
 
     fn of_body(&mut self, body: &'q Body) {
         match body {
-            Body::Select(select) => {
-                select.from.iter().for_each(|from| self.of_from(from));
-                let items = select.items.iter().filter_map(|item| match item {
-                    Item::All { .. } => None,
-                    Item::Expr { expr, .. } => Some(expr),
-                });
-                let rest =
-                    select.filter.iter().chain(&select.group_by).chain(&select.having).chain(&select.distinct_on);
-                let rest = rest.chain(
-                    select.windows.iter().flat_map(|(_, window)| window.partition.iter().chain(keys(&window.order_by))),
-                );
-                items.chain(rest).for_each(|expr| self.of_expr(expr));
-            }
+            Body::Select(select) => self.of_select(select),
             Body::Values(rows) => rows.iter().flatten().for_each(|expr| self.of_expr(expr)),
             Body::Query(query) => self.of_query(query),
             Body::Set { left, right, .. } => {
@@ -98,6 +96,18 @@ impl<'q> Names<'q> {
                 self.of_body(right);
             }
         }
+    }
+
+    fn of_select(&mut self, select: &'q Select) {
+        select.from.iter().for_each(|from| self.of_from(from));
+        let items = select.items.iter().filter_map(|item| match item {
+            Item::All { .. } => None,
+            Item::Expr { expr, .. } => Some(expr),
+        });
+        let rest = select.filter.iter().chain(&select.group_by).chain(&select.having).chain(&select.distinct_on);
+        let rest = rest
+            .chain(select.windows.iter().flat_map(|(_, window)| window.partition.iter().chain(keys(&window.order_by))));
+        items.chain(rest).for_each(|expr| self.of_expr(expr));
     }
 
     fn of_from(&mut self, from: &'q From) {
@@ -119,9 +129,17 @@ impl<'q> Names<'q> {
         }
     }
 
+    fn note_bare(&mut self, name: &'q str) {
+        if let Some(bare) = &mut self.bare {
+            bare.insert(name);
+        }
+    }
+
     fn of_expr(&mut self, expr: &'q Expr) {
         match expr {
-            Expr::Literal(_) | Expr::Column { .. } | Expr::NumberWord { .. } | Expr::Parameter(_) => {}
+            Expr::Column { table: None, name, .. } | Expr::NumberWord { name, .. } => self.note_bare(name),
+            Expr::Column { table: Some(table), name, .. } if name == "*" => self.note_bare(table),
+            Expr::Literal(_) | Expr::Column { .. } | Expr::Parameter(_) => {}
             Expr::Unary(_, expr) | Expr::Is { expr, .. } | Expr::Cast(expr, _) | Expr::OfFirstEdition(expr) => {
                 self.of_expr(expr)
             }

@@ -42,6 +42,8 @@ pub enum Special {
     Xml(SmolStr),
     Ltree(Ltree),
     TimeTz(TimeTz),
+    /// A text that compares without regard to its trailing spaces.
+    Padded(SmolStr),
 }
 
 impl Special {
@@ -52,6 +54,7 @@ impl Special {
             Self::Inet(_) => DataType::Inet,
             Self::Cidr(_) => DataType::Cidr,
             Self::CiText(_) => DataType::CiText,
+            Self::Padded(_) => DataType::Padded,
             Self::Xml(_) => DataType::Xml,
             Self::Ltree(_) => DataType::Ltree,
             Self::TimeTz(_) => DataType::TimeTz,
@@ -63,6 +66,7 @@ impl Special {
         Some(match (self, other) {
             (Self::Inet(a) | Self::Cidr(a), Self::Inet(b) | Self::Cidr(b)) => a.order().cmp(&b.order()),
             (Self::CiText(a), Self::CiText(b)) => folded(a).cmp(folded(b)),
+            (Self::Padded(a), Self::Padded(b)) => a.trim_end_matches(' ').cmp(b.trim_end_matches(' ')),
             (Self::Ltree(a), Self::Ltree(b)) => a.labels().cmp(b.labels()),
             (Self::TimeTz(a), Self::TimeTz(b)) => a.order().cmp(&b.order()),
             _ if self.datatype() == other.datatype() => self.to_string().cmp(&other.to_string()),
@@ -75,6 +79,7 @@ impl Special {
         match self {
             Self::Inet(inet) | Self::Cidr(inet) => inet.key_into(key),
             Self::CiText(text) => ordered::text_into(key, &folded(text).collect::<String>()),
+            Self::Padded(text) => ordered::text_into(key, text.trim_end_matches(' ')),
             Self::Ltree(path) => path.labels().chain([""]).for_each(|label| ordered::text_into(key, label)),
             Self::TimeTz(time) => time.order().into_iter().for_each(|n| ordered::value_into(key, &n.into())),
             Self::TsVector(_) | Self::TsQuery(_) | Self::Xml(_) => ordered::text_into(key, &self.to_string()),
@@ -85,7 +90,7 @@ impl Special {
         let content = match self {
             Self::TsVector(vector) => size_of_val(vector.lexemes()) + vector.size(),
             Self::TsQuery(query) => size_of_val(query.nodes()) + query.size(),
-            Self::CiText(text) | Self::Xml(text) => text.len(),
+            Self::CiText(text) | Self::Xml(text) | Self::Padded(text) => text.len(),
             Self::Ltree(path) => path.as_str().len(),
             Self::Inet(_) | Self::Cidr(_) | Self::TimeTz(_) => 0,
         };
@@ -99,6 +104,7 @@ impl Special {
             (Self::Inet(inet), DataType::Cidr) => Self::Cidr(inet.network()).into(),
             (Self::Cidr(inet), DataType::Inet) => (*inet).into(),
             (Self::TimeTz(time), DataType::Time) => time.time.into(),
+            (Self::Padded(text), DataType::Text) => text.trim_end_matches(' ').into(),
             (_, DataType::Text) => self.to_string().into(),
             _ => return None,
         })
@@ -116,7 +122,7 @@ impl fmt::Display for Special {
             Self::TsQuery(query) => query.fmt(f),
             Self::Inet(inet) => write!(f, "{inet}"),
             Self::Cidr(inet) => write!(f, "{inet:#}"),
-            Self::CiText(text) | Self::Xml(text) => f.write_str(text),
+            Self::CiText(text) | Self::Xml(text) | Self::Padded(text) => f.write_str(text),
             Self::Ltree(path) => f.write_str(path.as_str()),
             Self::TimeTz(time) => time.fmt(f),
         }
