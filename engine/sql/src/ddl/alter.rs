@@ -28,7 +28,10 @@ struct Conversion {
 impl Change<'_> {
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
         match self.object(&alter.table.resolved())? {
-            None if alter.if_exists => return Ok(()),
+            None if alter.if_exists => {
+                self.skip_missing("relation", &alter.table.name);
+                return Ok(());
+            }
             Some(Object::View(view)) => return self.alter_view(view, alter),
             _ => {}
         }
@@ -91,6 +94,7 @@ impl Change<'_> {
             Alteration::AddColumn { column, constraints, index, if_not_exists } => {
                 let exists = table.columns.iter().any(|other| !other.dropped && other.name == column.name);
                 if exists && *if_not_exists {
+                    self.skip("column", &column.name, &format!("of relation {:?} already exists", table.bare_name()));
                     return Ok(());
                 }
                 self.check_word_is_free(table, &column.name)?;
@@ -110,6 +114,7 @@ impl Change<'_> {
             }
             Alteration::DropColumn { name, if_exists, cascade } => {
                 if *if_exists && !table.columns.iter().any(|column| !column.dropped && column.name == *name) {
+                    self.skip("column", name, &format!("of relation {:?} does not exist", table.bare_name()));
                     return Ok(());
                 }
                 self.drop_column(table, name, *cascade)
@@ -177,6 +182,7 @@ impl Change<'_> {
             Alteration::DropIdentity { column: name, if_exists: true }
                 if table.columns[table.column_position(name)?].details.identity.is_none() =>
             {
+                self.skip("column", name, &format!("of relation {:?} is not an identity column", table.bare_name()));
                 Ok(())
             }
             Alteration::DropIdentity { column: name, .. } => {

@@ -205,7 +205,9 @@ impl Change<'_> {
             table.primary_key.clear();
             table.key_name = None;
             self.rewrite(&before, table, |_, _| Ok(()))?;
-        } else if !if_exists {
+        } else if if_exists {
+            self.skip("constraint", name, &format!("of relation {:?} does not exist", table.bare_name()));
+        } else {
             let message = format!("table {:?} has no constraint {name:?}", table.qualified_name());
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).into());
         }

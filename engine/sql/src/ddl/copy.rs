@@ -109,6 +109,7 @@ impl Change<'_> {
     pub(super) fn create_from(&mut self, create: &CreateTable, rows: &Rows) -> Result<Output> {
         let mut tag = if rows.text.is_some() { "CREATE MATERIALIZED VIEW" } else { "CREATE TABLE AS" }.to_string();
         if create.if_not_exists && self.object(&create.name.resolved())?.is_some() {
+            self.skip_existing("relation", &create.name.name);
             return Ok(Output::Define { tag });
         }
         let mut table = self.new_table(create)?;

@@ -16,6 +16,7 @@ const MAX_COLUMNS: usize = 1600;
 impl Change<'_> {
     pub(super) fn create_table(&mut self, create: &ast::CreateTable) -> Result<()> {
         if create.if_not_exists && matches!(self.object(&create.name.resolved())?, Some(Object::Table(_))) {
+            self.skip_existing("relation", &create.name.name);
             return Ok(());
         }
         let (mut table, mut copied) = (self.new_table(create)?, Vec::new());
@@ -276,7 +277,10 @@ impl Change<'_> {
     pub(super) fn create_view(&mut self, create: &ast::CreateView) -> Result<()> {
         let name = &create.name.resolved();
         let before = match self.object(name)? {
-            Some(Object::View(_)) if create.if_not_exists => return Ok(()),
+            Some(Object::View(_)) if create.if_not_exists => {
+                self.skip_existing("relation", &create.name.name);
+                return Ok(());
+            }
             Some(Object::View(view)) if create.or_replace => Some(view),
             _ => {
                 self.must_be_new(&create.name)?;

@@ -47,7 +47,7 @@ impl Change<'_> {
         let mut tables: Vec<Table> = Vec::with_capacity(drop.names.len());
         for name in &drop.names {
             match self.object(&name.resolved())? {
-                None if drop.if_exists => {}
+                None if drop.if_exists => self.skip_missing(drop.what.words(), &name.name),
                 Some(object @ Object::Table(_)) if !object.kind().eq_ignore_ascii_case(drop.what.words()) => {
                     return Err(Error::new(
                         SqlState::WRONG_OBJECT_TYPE,
@@ -131,6 +131,7 @@ impl Change<'_> {
     /// `public` loses its objects, but stays.
     fn drop_schema(&mut self, schema: &str, drop: &ast::Drop) -> Result<()> {
         if drop.if_exists && self.catalog().schema(schema)?.is_none() {
+            self.skip_missing("schema", schema);
             return Ok(());
         }
         self.session().require_owner(self.catalog().must_schema(schema)?, schema)?;
@@ -161,8 +162,10 @@ impl Change<'_> {
                 self.drop_overloads(&name)?;
             } else if let Some((_, what)) =
                 ObjectKind::ALL.into_iter().find(|(words, _)| words.eq_ignore_ascii_case(object.kind()))
+ // It may have gone with an earlier one.
+&& self.object(&name)?.is_some()
             {
-                self.drop(&ast::Drop { what, names: vec![ast::Name::of(&name)], if_exists: true, cascade: true })?;
+                self.drop(&ast::Drop { what, names: vec![ast::Name::of(&name)], if_exists: false, cascade: true })?;
             }
         }
         Ok(())
@@ -179,7 +182,10 @@ impl Change<'_> {
                 let message = format!("{:?} is not a view", name.resolved());
                 Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position.0).into())
             }
-            None if if_exists => Ok(()),
+            None if if_exists => {
+                self.skip_missing("view", &name.name);
+                Ok(())
+            }
             None => {
                 let message = format!("there is no view {:?}", name.resolved());
                 Err(Error::new(SqlState::UNDEFINED_TABLE, message).at(name.position.0).into())

@@ -27,7 +27,7 @@ pub(super) fn must_have_index(table: &Table, name: &str) -> Result<()> {
 /// An index compares as its type does. So a unique one refuses an operator class for which other values are equal.
 fn check_equality(class: &str, datatype: DataType) -> Result<()> {
     let agrees = match &*ast::Name::parse(class).name {
-        "bpchar_ops" | "bpchar_pattern_ops" => matches!(datatype, DataType::Char(_)),
+        "bpchar_ops" | "bpchar_pattern_ops" => matches!(datatype, DataType::Char(_) | DataType::Padded),
         "citext_ops" | "citext_pattern_ops" => datatype == DataType::CiText,
         "text_ops" | "text_pattern_ops" | "varchar_ops" | "varchar_pattern_ops" => datatype != DataType::CiText,
         _ => true,
@@ -55,6 +55,8 @@ impl Change<'_> {
                 if table.indexes.iter().any(|index| index.name == *name && !table.is_finished(index)) {
                     let text = format!("index {name:?} exists already, but is invalid: REINDEX builds it");
                     self.environment.variables().tell(Severity::Warning, text);
+                } else {
+                    self.skip_existing("relation", name);
                 }
                 return Ok(());
             }
@@ -270,7 +272,10 @@ impl Change<'_> {
                 let message = format!("{:?} is not an index", name.resolved());
                 return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position.0).into());
             }
-            None if if_exists => return Ok(()),
+            None if if_exists => {
+                self.skip_missing("index", &name.name);
+                return Ok(());
+            }
             None => {
                 let message = format!("there is no index {:?}", name.resolved());
                 return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).at(name.position.0).into());

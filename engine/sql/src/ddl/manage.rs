@@ -44,7 +44,10 @@ impl Change<'_> {
     pub(super) fn manage(&mut self, Management { tag, is_optional, what }: &Management) -> Result<Output> {
         match what {
             Managed::Owner(subject, _) | Managed::Rename(subject, _) | Managed::SetSchema(subject, _)
-                if *is_optional && self.subject(subject)?.is_none() => {}
+                if *is_optional && self.subject(subject)?.is_none() =>
+            {
+                self.skip_missing("relation", &subject.name.name)
+            }
             Managed::CreateSchema { name, objects, .. } if !objects.is_empty() && (*is_optional || name == PUBLIC) => {
                 return Err(Error::unsupported("CREATE SCHEMA with objects for a schema that may exist").into());
             }
@@ -52,6 +55,11 @@ impl Change<'_> {
             Managed::CreateSchema { name, owner: Some(owner), .. } if name == PUBLIC && !is_optional => {
                 self.session().require_owner(0, name)?;
                 self.set_owner(0, owner)?;
+            }
+            Managed::CreateSchema { name, .. }
+                if *is_optional && self.is_postgres() && self.catalog().schema(name)?.is_some() =>
+            {
+                self.skip_existing("schema", name)
             }
             Managed::CreateSchema { name, .. }
                 if name == PUBLIC || *is_optional && self.catalog().schema(name)?.is_some() =>
@@ -194,7 +202,10 @@ impl Change<'_> {
         }
         let (full, schema) = (QualifiedName::of_extension(name), schema.as_deref().unwrap_or(PUBLIC));
         match self.object(&full)? {
-            Some(_) if is_optional => return Ok(()),
+            Some(_) if is_optional => {
+                self.skip_existing("extension", name);
+                return Ok(());
+            }
             Some(_) => {
                 return Err(Error::new(SqlState::DUPLICATE_OBJECT, format!("extension {name:?} already exists")).into());
             }

@@ -31,6 +31,7 @@ mod routine;
 mod rows;
 mod schema_objects;
 mod sequence;
+mod skipped;
 mod system;
 mod texts;
 mod trigger;

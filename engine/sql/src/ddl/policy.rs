@@ -43,6 +43,7 @@ impl Change<'_> {
         let PolicyChange { name, table, action } = change;
         let has_it = |table: &Table| position(table, name).is_ok();
         if if_exists && !self.session().relation(table)?.is_some_and(|found| found.table().is_some_and(has_it)) {
+            self.skip("policy", name, &format!("for relation {:?} does not exist", table.name));
             return Ok(());
         }
         let mut table = table.clone();

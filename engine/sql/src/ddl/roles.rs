@@ -102,6 +102,7 @@ impl Change<'_> {
 
     pub(super) fn drop_role(&mut self, name: &str, if_exists: bool) -> Result<()> {
         if if_exists && self.catalog().role(name)?.is_none() {
+            self.skip_missing("role", name);
             return Ok(());
         }
         let role = self.stored_role(name)?;

@@ -42,7 +42,9 @@ impl Change<'_> {
                     match self.own_routine(subject, noun) {
                         Err(error)
                             if is_optional
-                                && (error.is(SqlState::UNDEFINED_FUNCTION) || error.is(SqlState::UNDEFINED_OBJECT)) => {
+                                && (error.is(SqlState::UNDEFINED_FUNCTION) || error.is(SqlState::UNDEFINED_OBJECT)) =>
+                        {
+                            self.skip_missing(noun, &subject.name.name);
                         }
                         other => found.push(other?),
                     }

@@ -136,6 +136,7 @@ impl Change<'_> {
                 .relation(table)?
                 .is_none_or(|own| own.table().is_none_or(|own| position(own, name).is_err()))
         {
+            self.skip("trigger", name, &format!("for relation {:?} does not exist", table.name));
             return Ok(());
         }
         let mut table = self.table_of_trigger(table, None)?;

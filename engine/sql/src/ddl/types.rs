@@ -80,7 +80,14 @@ fn relabel(value: &mut Value, new: &Arc<Label>) {
 impl Change<'_> {
     pub(super) fn define(&mut self, Definition { tag, name, is_optional, what }: &Definition) -> Result<()> {
         match (what, self.object(&name.resolved())?) {
-            (Defined::Sequence(_), Some(_)) | (Defined::SequenceOptions(_), None) if *is_optional => Ok(()),
+            (Defined::Sequence(_), Some(_)) if *is_optional => {
+                self.skip_existing("relation", &name.name);
+                Ok(())
+            }
+            (Defined::SequenceOptions(_), None) if *is_optional => {
+                self.skip_missing("relation", &name.name);
+                Ok(())
+            }
             (Defined::Sequence(options), _) => self.create_sequence(name, None, options),
             (Defined::SequenceOptions(options), Some(Object::Sequence(sequence))) => {
                 self.alter_sequence(sequence, false, options)
@@ -97,7 +104,10 @@ impl Change<'_> {
             (Defined::Label(label, beside), Some(Object::Enum(id))) => {
                 let mut of = self.catalog().enumeration(id)?;
                 let position = match beside {
-                    _ if *is_optional && of.position(label).is_ok() => return Ok(()),
+                    _ if *is_optional && of.position(label).is_ok() => {
+                        self.skip_existing("enum label", label);
+                        return Ok(());
+                    }
                     Some((other, is_before)) => of.position(other)? + usize::from(!is_before),
                     None => of.labels.len(),
                 };
@@ -199,7 +209,11 @@ impl Change<'_> {
 
     pub(super) fn drop_definition(&mut self, name: &ast::Name, drop: &ast::Drop) -> Result<()> {
         let object = match (self.object(&name.resolved())?, drop.what) {
-            (None, _) if drop.if_exists => return Ok(()),
+            (None, _) if drop.if_exists => {
+                let kind = if drop.what == ObjectKind::Domain { ObjectKind::Type } else { drop.what };
+                self.skip_missing(kind.words(), &name.name);
+                return Ok(());
+            }
             (Some(Object::Extension(..)), ObjectKind::Extension) => return self.erase(&name.resolved()),
             (Some(object @ Object::Sequence(_)), ObjectKind::Sequence)
             | (Some(object @ Object::Enum(_)), ObjectKind::Type)
