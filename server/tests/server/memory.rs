@@ -1,16 +1,12 @@
 //! What a transaction collects spills, or fails its statement with 53200. The server has 8 MiB for its clients.
 
 use std::future::poll_fn;
-use std::time::Duration;
 
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio_postgres::{AsyncMessage, Client, NoTls, SimpleQueryMessage};
 
 use crate::support::Running;
-
-const MANY_NOTIFICATIONS: &str =
-    "SELECT count(pg_notify('pages', g || repeat('x', 4000))) FROM generate_series(1, 2000) g";
 
 struct Session {
     client: Client,
@@ -36,7 +32,7 @@ impl Session {
 }
 
 fn with_little_memory(test: impl AsyncFnOnce(Session)) {
-    let running = Running::start();
+    let running = Running::with_settings(|settings| settings.max_client_memory = Some(8 << 20));
     Runtime::new().unwrap().block_on(async {
         let settings = format!("host=127.0.0.1 port={} user=orrery", running.address.port());
         let (client, mut connection) = tokio_postgres::connect(&settings, NoTls).await.unwrap();
@@ -49,14 +45,7 @@ fn with_little_memory(test: impl AsyncFnOnce(Session)) {
                 }
             }
         });
-        let session = Session { client, notices };
-        session.expect("ALTER SYSTEM SET max_client_memory = '8MB'", "").await;
-        session.expect("SELECT pg_reload_conf()", "t").await;
-        // The limit follows the setting with the next tick.
-        while session.ask(MANY_NOTIFICATIONS).await != "53200" {
-            tokio::time::sleep(Duration::from_millis(25)).await;
-        }
-        test(session).await;
+        test(Session { client, notices }).await;
     });
 }
 
@@ -113,7 +102,7 @@ fn what_cannot_spill_fails_its_statement() {
             format!("DO $$ DECLARE all_pages text[]; BEGIN FOR n IN 1..200 LOOP {statement}; END LOOP; END $$")
         };
         for sql in [
-            MANY_NOTIFICATIONS,
+            "SELECT count(pg_notify('pages', g || repeat('x', 4000))) FROM generate_series(1, 2000) g",
             "INSERT INTO watched SELECT page(g) FROM generate_series(1, 200) g",
             "INSERT INTO pages SELECT 'short' FROM generate_series(1, 200) RETURNING page(1)",
             "SELECT sum(store(g)) FROM generate_series(1, 200) g",

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::thread::{self, JoinHandle};
 
-use server::{Error, Options, Server};
+use server::{Error, Options, Server, Settings, SharedSettings};
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
@@ -16,9 +16,22 @@ pub struct Running {
 
 impl Running {
     pub fn start() -> Self {
+        Self::opened_by(|options| Server::open(options).unwrap())
+    }
+
+    pub fn with_settings(change: impl FnOnce(&mut Settings)) -> Self {
+        Self::opened_by(|Options { data, listen }| {
+            let mut settings = Settings::default();
+            (settings.data, settings.listen) = (data, listen);
+            change(&mut settings);
+            Server::start(SharedSettings::new(settings)).unwrap()
+        })
+    }
+
+    fn opened_by(open: impl FnOnce(Options) -> Server) -> Self {
         let data = tempfile::tempdir().unwrap();
         let listen = "127.0.0.1:0".parse().unwrap();
-        let server = Server::open(Options { data: data.path().into(), listen }).unwrap();
+        let server = open(Options { data: data.path().into(), listen });
         let address = server.address();
         let (end, ended) = oneshot::channel();
         let run = move || server.run(async { drop(ended.await) });
