@@ -386,7 +386,7 @@ impl Session {
         self.reported.least_severity <= Severity::Warning
     }
 
-    /// Gives up the session's roles, settings, channels, advisory locks and temporary tables.
+    /// Gives up the session's roles, settings, channels, advisory locks, temporary tables and values of `currval`.
     pub async fn reset(&mut self) -> Result<(), Failure> {
         self.control("RESET SESSION AUTHORIZATION").await?;
         self.control("RESET ALL").await?;
@@ -404,7 +404,7 @@ impl Session {
         }
         // The locks go last, as in PostgreSQL: a client that has waited for one of them finds the tables gone.
         self.finish().await?;
-        self.control("SELECT pg_catalog.pg_advisory_unlock_all()").await?;
+        self.control(r#"SELECT pg_catalog.pg_advisory_unlock_all(), pg_catalog."forget sequences"()"#).await?;
         Ok(())
     }
 

@@ -314,6 +314,13 @@ impl Inputs {
         })
     }
 
+    /// For DISCARD ALL. Returns whether earlier statements had left any values.
+    pub(crate) fn forget_current_values(&self) -> bool {
+        let Sequences { current, last, .. } = &mut self.draws.write().sequences;
+        *last = None;
+        !std::mem::take(current).is_empty()
+    }
+
     /// Whether the statement must run again after a wait, because another session has set a sequence from which it has drawn.
     pub(crate) fn has_stale_values(&self) -> bool {
         self.has_drawn() && self.draws.read().sequences.statement.has_stale_values(&self.blocks)

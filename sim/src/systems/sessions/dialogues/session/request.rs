@@ -255,7 +255,7 @@ impl Model {
         }
     }
 
-    /// Makes the session as good as new except for `currval`, and commits the batch so far.
+    /// Makes the session as good as new, and commits the batch so far.
     fn discard_all(&mut self) -> Outcome {
         self.check_not_failed()?;
         require(self.session.transaction.block != Block::Explicit, "25001")?;
@@ -272,6 +272,7 @@ impl Model {
         self.session.state.temporary = None;
         self.commit()?;
         self.session.locks = super::advisory::Counts::default();
+        self.session.sequence_value = None;
         Ok(())
     }
 }
