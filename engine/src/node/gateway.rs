@@ -316,6 +316,8 @@ impl Gateway {
         let state = &mut self.session(client).state;
         state.follow_server();
         let limits = state.variables().limits();
+        // A role keeps its snapshot, but its rights are those of today, so the replica must have each REVOKE that has returned.
+        let needs_rights = state.variables().has_role() && self.router.has_peers();
         let statement = match self.statements.parse(sql, limits) {
             Ok(statement) => statement,
             Err(error) => {
@@ -349,8 +351,10 @@ impl Gateway {
             }
         }
         // Under READ COMMITTED each statement reads a new snapshot. So does the first query after a deferred read index.
-        let moves =
-            |txn: &Txn| (txn.moves() || are_deferred && session.locker.lacks_snapshot()) && !session.state.has_failed();
+        let moves = |txn: &Txn| {
+            (txn.moves() || needs_rights || are_deferred && session.locker.lacks_snapshot())
+                && !session.state.has_failed()
+        };
         let needs_snapshot = match kind {
             Kind::Begin { .. } => !open_here,
             Kind::Query => session.state.txn().is_none_or(moves),

@@ -239,6 +239,12 @@ impl Variables {
         Self { inputs: self.inputs().map(|inputs| Arc::new(inputs.copy_for_check())), ..self.clone() }
     }
 
+    /// Whether privileges can bind the session, because it has another role than the built-in superuser.
+    #[doc(hidden)]
+    pub fn has_role(&self) -> bool {
+        self.lookup().has_role()
+    }
+
     pub(crate) fn lookup(&self) -> &Arc<Lookup> {
         &self.values.lookup
     }
