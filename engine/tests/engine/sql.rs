@@ -38,6 +38,7 @@ scripts! {
     functions, index_conditions, indexes, insert, joins, many_joins, nan, objects, nested_queries, optimizer, pg_catalog, psql,
     hidden_rows, owners_rights, row_functions, row_security, rows, schema, select, sets, settings, spelling, subqueries, time_travel, transactions, types,
     expression_indexes, passwords, sequence_reruns, session_defaults, streaming, transaction_ids, unique, usage, views,
+    rights_in_the_past, volatile_below_stable,
 }
 
 /// A database with temporary files and an added function: `collatz(n)` is the number after n in its Collatz sequence.
