@@ -313,9 +313,9 @@ impl<'a> Binder<'a> {
     pub fn query(&self, query: &ast::Query) -> Result<Query> {
         let bind = |shapes| self.bind_query(query, Context { shapes, ..Context::default() });
         match self.locals.map(Locals::binding) {
-            None | Some(Binding::AtCall) => bind(None),
+            None | Some(Binding::AtCall | Binding::Unrecorded) => bind(None),
             Some(Binding::AtCreation(shapes)) => self.catalog.in_stored(|| bind(Some(shapes))),
-            Some(Binding::Unrecorded) => self.catalog.with_temporary_last(|| bind(None)),
+            Some(Binding::Doubtful) => self.catalog.with_temporary_last(|| bind(None)),
         }
     }
 

@@ -55,6 +55,7 @@ mod tests {
             ("SELECT 1", Binding::Unrecorded, ""),
             ("select 1", Binding::AtCall, ""),
             ("SELECT 1", Binding::AtCall, "\n-- orrery binding 1: 01"),
+            ("SELECT 1", Binding::Doubtful, "\n-- orrery binding 1: 03"),
             ("SELECT (TABLE t)", bound, "\n-- orrery binding 1: 0201017402"),
             ("select 1\n-- orrery binding 1: 00", Binding::AtCall, "\n-- orrery binding 1: 01"),
         ];

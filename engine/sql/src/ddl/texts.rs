@@ -5,7 +5,7 @@ use crate::binder::Examined;
 use crate::catalog::Object;
 use crate::names::QualifiedName;
 use crate::schema::{Binding, Column, Declared, Policy, Routine, Table};
-use crate::syntax::may_be_return;
+use crate::syntax::binding_of;
 use crate::system::Text;
 use crate::types::Dialect;
 
@@ -31,7 +31,7 @@ impl<'s> Site<'s> {
 pub(super) enum Bodies {
     /// Those of `RETURN expression`.
     Bound,
-    /// Also those that [may have been](Binding::Unrecorded) written so.
+    /// Also those that [may have been](Binding::Doubtful) written so.
     PerhapsBound,
 }
 
@@ -74,12 +74,16 @@ impl Change<'_> {
             let column = (!table.columns.is_empty()).then_some(0);
             visit(text, Site { owner: old.id, kind: Text::Expression(&table), dialect: old.dialect, column })?;
         }
-        let is_visited = match old.binding {
-            Binding::AtCreation(_) => true,
-            Binding::Unrecorded => bodies == Bodies::PerhapsBound && !old.is_generic() && may_be_return(&old.body)?,
-            Binding::AtCall => false,
-        };
-        if is_visited { visit(&mut routine.body, Site::of_body(name, &old)) } else { Ok(()) }
+        let binding = binding_of(&old)?;
+        let is_doubtful = *binding == Binding::Doubtful && bodies == Bodies::PerhapsBound && !old.is_generic();
+        if is_doubtful || matches!(binding, Binding::AtCreation(_)) {
+            visit(&mut routine.body, Site::of_body(name, &old))?;
+        }
+        // Its spelling no longer tells.
+        if routine.body != old.body {
+            routine.binding = binding.clone();
+        }
+        Ok(())
     }
 
     /// Binds a stored text to learn what it names.

@@ -15,11 +15,11 @@ use crate::functions::environment::Environment;
 use crate::functions::routine::{Called, Site, Trace};
 use crate::functions::routine::{Place, Run, Stack, Variable};
 use crate::plan::Plan;
-use crate::schema::{Binding, Row, Shape, Type};
+use crate::schema::{Row, Shape, Type};
 use crate::settings::Variables;
 use crate::syntax::ast::program::Sql;
 use crate::syntax::ast::{Kind, Node, Statement};
-use crate::syntax::{may_be_return, parse_all_in_routine, parse_in_routine};
+use crate::syntax::{binding_of, parse_all_in_routine, parse_in_routine};
 use crate::types::{DataType, Value};
 use engine_base::latch::Latch;
 use engine_mvcc::Transaction;
@@ -231,11 +231,7 @@ impl<'a> Frame<'a> {
             }
             _ => return Err(Error::unsupported("control of the transaction within a routine").into()),
         }
-        let binding = match &self.called.routine.binding {
-            Binding::Unrecorded if !may_be_return(&self.called.routine.body)? => &Binding::AtCall,
-            binding => binding,
-        };
-        let locals = Locals::new(&self.variables, binding);
+        let locals = Locals::new(&self.variables, binding_of(&self.called.routine)?);
         let plan = Plan::with_interpreter(
             super::new_interpreter,
             statement,

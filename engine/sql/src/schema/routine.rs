@@ -25,8 +25,8 @@ pub struct Routine {
 /// When the names in a body are looked up. The variants are stored by position.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum Binding {
-    /// Revision dc04cf0 and earlier ones have stored `RETURN x` like the string `SELECT x`. A body that may be either uses the
-    /// search path of each call, as it always has. But no temporary table and no new overload takes the place of its objects.
+    /// Revision dc04cf0 and earlier ones have stored `RETURN x` like the string `SELECT x`. The spelling tells whether such a
+    /// body is [`Binding::AtCall`] or [`Binding::Doubtful`].
     Unrecorded,
     /// The body is a string.
     #[default]
@@ -34,6 +34,9 @@ pub enum Binding {
     /// `RETURN expression`, with the tables, views, types and sequences that it names. Each has the number of columns that it
     /// had then.
     AtCreation(Vec<(QualifiedName, usize)>),
+    /// An old body that may have been either. It uses the search path of each call, as it always has. But no temporary table
+    /// and no new overload takes the place of its objects.
+    Doubtful,
 }
 
 impl Binding {

@@ -39,6 +39,7 @@ pub(crate) use rewrite::commons::bare_names;
 pub(crate) use rewrite::row::compare_rows;
 
 use crate::error::{Error, SqlState};
+use crate::schema::{Binding, Routine};
 use as_of::AsOf;
 use ast::{Expr, Query, Statement};
 use edition::Edition;
@@ -105,13 +106,14 @@ pub(crate) fn parse_query(text: &str) -> Result<Query> {
     Ok(Query { is_of_first_edition: Edition::of(text) == Edition::First, ..query })
 }
 
-/// Whether a body is spelled exactly as that of `RETURN expression` is stored.
-pub(crate) fn may_be_return(body: &str) -> Result<bool> {
-    let Some(text) = edition::unmarked(body).strip_prefix("SELECT ") else { return Ok(false) };
+/// The binding of a body. If none is recorded, it is doubtful when it is spelled exactly as `RETURN expression` was stored.
+pub(crate) fn binding_of(routine: &Routine) -> Result<&Binding> {
+    let Binding::Unrecorded = routine.binding else { return Ok(&routine.binding) };
+    let Some(text) = edition::unmarked(&routine.body).strip_prefix("SELECT ") else { return Ok(&Binding::AtCall) };
     match stored(text, Origin::Routine, |parser| parser.spelled(grammar::expression::expression)) {
-        Ok((_, spelled)) => Ok(spelled == text),
+        Ok((_, spelled)) if spelled == text => Ok(&Binding::Doubtful),
         Err(error) if error.is_interruption() => Err(error),
-        Err(_) => Ok(false),
+        _ => Ok(&Binding::AtCall),
     }
 }
 

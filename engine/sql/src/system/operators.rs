@@ -164,7 +164,9 @@ impl<'t> Rewriter<'t> {
                 let symbol = format!("{not}{symbol}");
                 match self.find(first..end, &["ESCAPE"]) {
                     Some(escape) => Form::Pattern { symbol, function, arguments: vec![first..escape, escape + 1..end] },
-                    None if like == "SIMILAR" => Form::Pattern { symbol, function, arguments: Vec::from([first..end]) },
+                    None if like == "SIMILAR" => {
+                        Form::Pattern { symbol, function, arguments: std::iter::once(first..end).collect() }
+                    }
                     None => Form::Binary { symbol, right },
                 }
             }
@@ -209,7 +211,8 @@ impl<'t> Rewriter<'t> {
         let with = |symbol: &str, right: String| format!("({left} OPERATOR({schema}.{symbol}) {right})");
         match &place.form {
             Form::Call => {
-                format!("{schema}.{} {}", part(place.whole.start..place.left.start), part(place.left.clone()))
+                let head = &self.text[self.tokens[place.whole.start].offset..self.tokens[place.left.start].offset];
+                format!("{schema}.{head}{}", part(place.left.clone()))
             }
             Form::Binary { symbol, right } if self.is_quantified(right) => with(symbol, part(right.clone())),
             Form::Binary { symbol, right } => with(symbol, operand(right.clone())),

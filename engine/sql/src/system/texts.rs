@@ -287,7 +287,7 @@ fn spelled(text: &str, is_pretty: bool) -> String {
             Some(name) if !name.contains('"') && !matches!(name, "nan" | "infinity") => quote::name(name),
             _ if text.contains(['"', '\'']) => text.into(),
             _ if is_type || text.contains('.') || matches!(&*lower, "true" | "false") => lower,
-            _ if is_called && quote::name(&lower) == lower => lower,
+            _ if is_called && text != "OPERATOR" && quote::name(&lower) == lower => lower,
             _ => text.into(),
         };
     }
