@@ -11,7 +11,7 @@ use super::{Change, Result};
 use crate::catalog::{Object, Referent, View};
 use crate::error::{Error, SqlState, fail};
 use crate::names::QualifiedName;
-use crate::schema::{Binding, Language, Routine};
+use crate::schema::{Binding, Declared, Language, Routine};
 use crate::system::Text;
 use engine_mvcc::Read;
 
@@ -49,7 +49,12 @@ impl Change<'_> {
         };
         examined.bound.map_err(in_body)?;
         let mut objects = Vec::new();
-        for used in examined.mentions.into_iter().map(|mention| mention.name).filter(|used| !used.is_routine()) {
+        // The body can read the fields of a row that it gets.
+        let rows =
+            routine.signature().filter_map(|of| if let Declared::Row(table) = of { Some(table.clone()) } else { None });
+        for used in
+            examined.mentions.into_iter().map(|mention| mention.name).filter(|used| !used.is_routine()).chain(rows)
+        {
             let width = match self.object(&used)? {
                 None => continue,
                 Some(Object::Table(table)) => table.columns.len(),
