@@ -4,7 +4,8 @@
 //! an embedded database *reserves* a block of values that way, and hands them out when the reservation is durable. So no
 //! value comes twice, and a crash leaves a gap. A clean shutdown returns what remains.
 //!
-//! `setval` marks its state. Each gateway that applies such a state gives up its block, so a later `nextval` follows it on every node.
+//! A reservation marks its state. A gateway that applies any other state gives up its block, so after `setval` each node follows it.
+//! An earlier release marks nothing, so its `setval` counts too, and its reservations only cost a gap.
 //!
 //! A statement does not wait while it runs. Without a value it stops, and runs again after the reservation (`Wanted`).
 
@@ -26,8 +27,8 @@ knob! {
     BLOCK = "sql.sequence_block", 32, at least 1
 }
 
-/// The lower half of the author of a state that `setval` has made. An earlier release sees an ordinary author in it.
-const SETTER: u32 = u32::from_be_bytes(*b"setv");
+/// The lower half of the author of a state that only reserves or frees values. An earlier release sees an ordinary author in it.
+const RESERVER: u32 = u32::from_be_bytes(*b"rsrv");
 
 const STATE: Format = Format { what: "the state of a sequence", number: 1 };
 
@@ -185,8 +186,8 @@ impl State {
         [&b"sequence/"[..], &instance.to_be_bytes()].concat()
     }
 
-    fn is_set(&self) -> bool {
-        self.author as u32 == SETTER
+    fn may_be_set(&self) -> bool {
+        self.author as u32 != RESERVER
     }
 
     /// `None` if nobody has used the sequence.
@@ -238,7 +239,7 @@ impl Blocks {
 
     /// To be called for each state that is stored, before its block is [inserted](Self::insert).
     pub fn follow(&self, stored: &State) {
-        if stored.is_set() {
+        if stored.may_be_set() {
             self.reserved.write().remove(&stored.instance);
             *self.generations.write().entry(stored.instance).or_default() += 1;
         }
@@ -297,7 +298,7 @@ impl Blocks {
             .or(own.map(|block| block.position))
             .or(stored.map(|state| state.position))
             .unwrap_or(Position { last: first, is_used: false });
-        let author = if wanted.position.is_some() { author >> 32 << 32 | u64::from(SETTER) } else { author };
+        let author = if wanted.position.is_none() { author >> 32 << 32 | u64::from(RESERVER) } else { author };
         let state = State { instance, revision: stored.map_or(0, |state| state.revision + 1), author, position };
         let (start, taken) = own.filter(|own| own.steps == steps).map_or((position, 0), |own| (own.start, own.taken));
         let mut block = Block { state, steps, position, remaining: 0, start, taken, generation: 0 };
@@ -373,7 +374,7 @@ mod tests {
         };
         let wanted = Wanted { sequence, position: None, used: 0 };
         let (mut store, mut proposals, mut values) = (Store::new(Memory::new()).unwrap(), Vec::new(), Vec::new());
-        for author in 0..3 {
+        for author in [1 << 32, 2 << 32, 3 << 32] {
             let blocks = Blocks::default();
             let block = blocks.plan(&wanted, State::read(7, &store).unwrap(), author).unwrap().unwrap();
             // All earlier proposals arrive again.
@@ -387,5 +388,19 @@ mod tests {
         assert_eq!(values, (1..=70).collect::<Vec<_>>());
         let error = Blocks::default().plan(&wanted, State::read(7, &store).unwrap(), 3).unwrap_err();
         assert_eq!(error.state, SqlState::SEQUENCE_LIMIT);
+    }
+
+    #[test]
+    fn only_a_state_without_the_mark_of_a_reservation_voids_a_block() {
+        let wanted = Wanted { sequence: Sequence::of_transaction_ids(), position: None, used: 0 };
+        let blocks = Blocks::default();
+        let block = blocks.plan(&wanted, None, 1 << 32).unwrap().unwrap();
+        blocks.insert(block);
+        let foreign = Blocks::default().plan(&wanted, Some(block.state), 2 << 32).unwrap().unwrap().state;
+        assert_eq!(foreign.author, 0x2_7273_7276);
+        blocks.follow(&foreign);
+        assert!(blocks.take(&wanted.sequence).is_some());
+        blocks.follow(&State { author: 2 << 32, ..foreign });
+        assert!(blocks.take(&wanted.sequence).is_none());
     }
 }
