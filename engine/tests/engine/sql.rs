@@ -103,6 +103,7 @@ fn stored_calls_and_bodies_keep_their_objects() {
 #[test]
 fn stored_texts_keep_their_edition() {
     run_on_stored(include_bytes!("../stored/edition-1/data"), include_str!("../stored/edition-1.slt"));
+    run_on_stored(include_bytes!("../stored/edition-2/data"), include_str!("../stored/edition-2.slt"));
 }
 
 fn run_on_stored(data: &[u8], script: &str) {

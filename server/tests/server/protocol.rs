@@ -484,6 +484,7 @@ fn the_client_learns_of_notices_and_settings() {
     let (mut raw, _) = Raw::session(&server);
     for (sql, end) in [
         ("DO $$ BEGIN RAISE NOTICE 'a'; RAISE 'b'; END $$", "NOTICE:00000 ERROR:P0001 Idle"),
+        ("DROP TABLE IF EXISTS gone, lost", "NOTICE:00000 NOTICE:00000 [DROP TABLE] Idle"),
         ("SELECT set_config('TimeZone', 'Asia/Tokyo', false)", "[SELECT 1] ParameterStatus Idle"),
         (
             "SET LOCAL client_min_messages = warning; DO $$ BEGIN RAISE WARNING 'a'; RAISE NOTICE 'b'; END $$",

@@ -353,17 +353,12 @@ impl Binder<'_> {
             return Ok(Typed::new(Expr::Call(function, args.into_iter().map(|arg| arg.expr).collect()), types[0]));
         }
         let chooses_one = matches!(name, "coalesce" | "greatest" | "least");
-        let mut modifiers = Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one));
-        let moves_strings =
-            matches!(name, "array" | "array_element" | "unnest" | "nullif") && result.element() == DataType::Text;
-        if moves_strings
-            && self.is_strict()
-            && args.first().is_some_and(|arg| {
-                arg.modifiers.has_length() && arg.datatype.map(DataType::element) == Some(DataType::Text)
-            })
-        {
-            modifiers = Modifiers::varchar();
-        }
+        let modifiers = match (name, args.first()) {
+            ("array" | "array_element" | "unnest" | "nullif", Some(first)) if result.element() == DataType::Text => {
+                self.without_length(first)
+            }
+            _ => Modifiers::common(args.iter().map(|arg| &arg.modifiers).filter(|_| chooses_one)),
+        };
         let has_literal = args.iter().any(|arg| arg.adapts);
         // coalesce and nullif of nothing but NULLs return an untyped NULL.
         let is_null = function == Function::Coalesce && args.iter().all(|arg| arg.datatype.is_none())

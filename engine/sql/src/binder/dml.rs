@@ -498,9 +498,10 @@ fn check_generated(table: &Table, position: usize, overrides: bool) -> Result<()
 
 /// Adapts the scope to rows without the key, which follows the `width` columns of the written table.
 fn without_key(mut scope: Scope, width: usize) -> Scope {
-    for column in &mut scope.columns {
-        if column.position > width {
-            column.position -= 1;
+    let witnesses = scope.optional.iter_mut().flat_map(|optional| &mut optional.witness);
+    for position in scope.columns.iter_mut().map(|column| &mut column.position).chain(witnesses) {
+        if *position > width {
+            *position -= 1;
         }
     }
     scope

@@ -367,7 +367,11 @@ impl Scoped<'_, '_> {
         results.rotate_left(has_otherwise.into());
         let datatype = common_type("CASE", results.iter())?;
         // Without ELSE, one result is a plain NULL.
-        let modifiers = Modifiers::common(results.iter().map(|result| &result.modifiers).filter(|_| has_otherwise));
+        let modifiers = if has_otherwise {
+            Modifiers::common(results.iter().map(|result| &result.modifiers))
+        } else {
+            self.binder.without_length(&results[0])
+        };
         let mut results = cast_all(results, datatype)?;
         let otherwise = if has_otherwise { results.pop().map(Box::new) } else { None };
         let branches = conditions.into_iter().zip(results).collect();

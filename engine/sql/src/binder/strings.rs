@@ -38,7 +38,13 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The same for a column of both sides of a set operation.
+    /// The modifiers of a value that comes from a VARCHAR, or from an array of them, but has lost the length. For other types, there are none.
+    pub(super) fn without_length(&self, of: &Typed) -> Modifiers {
+        let is_varchar = of.datatype.map(DataType::element) == Some(DataType::Text) && of.modifiers.has_length();
+        if is_varchar && self.is_strict() { Modifiers::varchar() } else { Modifiers::default() }
+    }
+
+    /// Like [`Binder::unify_strings`], for a column of both sides of a set operation.
     pub(super) fn string_column(&self, sides: [&Output; 2]) -> Option<Output> {
         let (datatype, modifiers) =
             self.string_type(sides.into_iter().map(|side| (side.datatype, side.adapts, &side.modifiers)))?;
