@@ -121,7 +121,11 @@ impl Scoped<'_, '_> {
     #[inline(never)]
     fn powers(&self, operands: &[ast::Expr]) -> Result<Typed> {
         let power = |a, b| self.binder.binary(Binary::Power, a, b).map_err(|error| error.at(operands[0].position()));
-        let mut bound = self.bind_all(operands)?;
+        // The chain becomes a tree with a level for each operator.
+        let depth = self.binder.depth.replace(self.binder.depth.get() + operands.len() - 2);
+        let bound = self.bind_all(operands);
+        self.binder.depth.set(depth);
+        let mut bound = bound?;
         if self.binder.is_strict() {
             let first = bound.remove(0);
             return bound.into_iter().try_fold(first, power);

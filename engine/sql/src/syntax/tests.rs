@@ -27,6 +27,7 @@ fn a_stored_text_has_a_regular_spelling_and_the_same_meaning() {
         ("select ~ 8 + 2, ~ (8 + 2), @ @ 1 * 2 - 3", "SELECT ~(8 + 2), ~(8 + 2), @ @(1 * 2 - 3)"),
         ("select a = b ~ c, a ~ b || c, a || b ~ c and d", "SELECT a = (b ~ c), (a ~ b) || c, a || b ~ c AND d"),
         ("select a || b ^@ c::text, (a || b) ^@ c", "SELECT (a || b) ^@ (c::TEXT), (a || b) ^@ c"),
+        ("select not exists (select 1) is null", "SELECT NOT (EXISTS (SELECT 1) IS NULL)"),
         ("select char 'abc'", "SELECT CAST('abc' AS bpchar)"),
         ("table only t", "SELECT * FROM t"),
     ] {
@@ -42,6 +43,7 @@ fn a_released_text_keeps_its_meaning() {
     for (stored, meaning) in [
         ("SELECT ~8 + 2, @3 - 10", "SELECT (~8) + 2, (@3) - 10"),
         ("SELECT a ~ b || c, a = b ~ c, a || b ^@ c", "SELECT a ~ (b || c), (a = b) ~ c, a || (b ^@ c)"),
+        ("SELECT NOT EXISTS (SELECT 1) IS NULL", "SELECT (NOT EXISTS (SELECT 1)) IS NULL"),
         ("SELECT CHAR 'abc'", "SELECT CHAR(1) 'abc'"),
         ("SELECT k FROM t, u FOR SHARE OF \"$key\".t.u", "SELECT k FROM t, u FOR KEY SHARE OF t, u"),
         ("SELECT k FROM t FOR UPDATE OF \"$key\" NOWAIT", "SELECT k FROM t FOR NO KEY UPDATE NOWAIT"),

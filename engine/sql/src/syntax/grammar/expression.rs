@@ -386,8 +386,9 @@ fn apply(parser: &mut Parser<'_>, left: Operand, symbol: &str, precedence: Prece
 fn powers(parser: &mut Parser<'_>, mut operands: Vec<Expr>) -> Result<Expr> {
     while parser.eat("^") {
         operands.push(above(parser, Precedence::Power)?);
-        parser.deepen(1)?;
     }
+    // The dialect decides which end lies deepest, so all levels count above each operand. The caller counts one.
+    parser.deepen(operands.len() - 2)?;
     Ok(Expr::Powers(operands))
 }
 
