@@ -42,6 +42,12 @@ impl Scoped<'_, '_> {
         use WindowFunction::{
             CumeDist, DenseRank, FirstValue, Lag, LastValue, Lead, NthValue, Ntile, PercentRank, Rank, RowNumber,
         };
+        // The value and the default of LAG or LEAD are a choice.
+        if args.len() == 3 {
+            args.swap(1, 2);
+            self.binder.unify_strings(&mut args[..2])?;
+            args.swap(1, 2);
+        }
         let datatype = match (function, args.len()) {
             _ if call.filter.is_some() => return Err(Error::unsupported(format!("FILTER for {}", call.name)).into()),
             (RowNumber | Rank | DenseRank, 0) => Some(DataType::Integer),

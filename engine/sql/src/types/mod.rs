@@ -265,6 +265,9 @@ impl Value {
             (Self::Array(a), Self::Array(b)) => composite::compare(a, b)?,
             (Self::Record(a), Self::Record(b)) => composite::compare(&a.values, &b.values)?,
             (Self::Special(a), Self::Special(b)) => a.compare(b)?,
+            // A field of CHAR is a text in the whole row of a table, and padded in the variable of a routine.
+            (Self::Text(a), Self::Special(b)) => Special::Padded(a.clone()).compare(b)?,
+            (Self::Special(a), Self::Text(b)) => a.compare(&Special::Padded(b.clone()))?,
             _ => return None,
         })
     }
