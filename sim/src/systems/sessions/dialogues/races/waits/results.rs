@@ -197,7 +197,9 @@ impl Round<'_> {
             let [seen, awaited] = [held.snapshot, pending.awaited].map(|at| self.state_at(at).tables[table][key]);
             compare(self.scene, "a row that a statement has waited for", &seen, &awaited)?;
         }
-        if self.all_lock && !session.is_exposed {
+        // With one snapshot and an escalated lock, only the commit notices that a written row had changed.
+        let is_checked = moves || !self.may_escalate || matches!(pending.command, Command::LockRows { .. });
+        if self.all_lock && !session.is_exposed && is_checked {
             self.check_unchanged(held)?;
         }
         Ok(())
