@@ -145,8 +145,8 @@ impl Binder<'_> {
         if let Some(typed) = self.rival(call, &args)? {
             return Ok(typed);
         }
-        // These use any sequence, because the binder has checked a privilege when it calls them.
-        if matches!(&*call.name, "last value" | "is called" | "next identity") {
+        // These read any sequence, because FROM has checked the privilege when it calls them.
+        if matches!(&*call.name, "last value" | "is called") {
             self.catalog.require_superuser(&format!("the function {:?}", call.name))?;
         }
         let has_names = call.args.iter().any(|arg| named(arg).0.is_some());

@@ -170,18 +170,7 @@ impl Binder<'_> {
                     None => Ok(Expr::Constant(crate::types::Value::Null)),
                 }
             }
-            Some(text) => {
-                let mut default = self.default(table, column, &crate::syntax::parse_expression(text)?)?;
-                if table.columns[column].details.identity.is_some() {
-                    let identity =
-                        crate::functions::scalar("next identity", &[Some(crate::types::DataType::Text)])?.function;
-                    default.walk_mut(0, &mut |_, expr| match expr {
-                        Expr::Call(function, _) if function.name() == "nextval" => function.clone_from(&identity),
-                        _ => {}
-                    });
-                }
-                Ok(default)
-            }
+            Some(text) => self.default(table, column, &crate::syntax::parse_expression(text)?),
         }
     }
 

@@ -60,8 +60,6 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         if is_short { i64::from(n as i16) } else { i64::from(n) }
     };
     "time part"(of: Interval) -> Interval = Interval { micros: of.micros, ..Interval::default() };
-    "next identity"[caller](name: Text) -> Integer, volatile, changes_sequence =
-        caller.inputs()?.next_value(of_identity(name, caller)?, caller.txn()?)?;
     "forget sequences"[caller]() -> Boolean, volatile = caller.inputs()?.forget_current_values();
     "last value"[caller](name: Text) -> Integer = position(caller, name)?.last;
     "is called"[caller](name: Text) -> Boolean = position(caller, name)?.is_used;
@@ -93,15 +91,19 @@ fn uuid(caller: Caller<'_>) -> Result<Value, Error> {
 fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
     let catalog = caller.catalog()?;
     let (sequence, user) = (catalog.sequence(name)?, catalog.user()?);
-    for &privilege in &privileges[1..] {
-        if catalog.permits(&user, privilege, sequence.id)? {
+    // Whoever may insert into a table may use the sequences of its columns.
+    let table = sequence.owner.filter(|_| privileges.contains(&Privilege::Usage));
+    let others = privileges[1..].iter().map(|&privilege| (privilege, sequence.id));
+    for (privilege, id) in others.chain(table.map(|(table, _)| (Privilege::Insert, table))) {
+        if catalog.permits(&user, privilege, id)? {
             return Ok(sequence);
         }
     }
     catalog.require(privileges[0], sequence.id, &sequence.name).map(|()| sequence)
 }
 
-fn writable(sequence: Sequence, caller: Caller<'_>) -> Result<Sequence, Failure> {
+fn writable(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
+    let sequence = to_use(name, privileges, caller)?;
     if caller.is_read_only_in(&sequence.name.schema)? {
         let message = "cannot change a sequence in a read-only transaction";
         return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, message).into());
@@ -110,16 +112,11 @@ fn writable(sequence: Sequence, caller: Caller<'_>) -> Result<Sequence, Failure>
 }
 
 fn to_change(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    writable(to_use(name, &[Privilege::Usage, Privilege::Update], caller)?, caller)
+    writable(name, &[Privilege::Usage, Privilege::Update], caller)
 }
 
 fn to_set(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    writable(to_use(name, &[Privilege::Update], caller)?, caller)
-}
-
-/// The sequence of an identity column needs no privilege.
-fn of_identity(name: &str, caller: Caller<'_>) -> Result<Sequence, Failure> {
-    writable(caller.catalog()?.sequence(name)?, caller)
+    writable(name, &[Privilege::Update], caller)
 }
 
 /// `violated` is the name of the first CHECK that is false, or NULL.
