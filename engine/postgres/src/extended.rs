@@ -140,7 +140,7 @@ impl Conversation<'_> {
             if command.is_err()
                 && let Some(only) = Box::pin(self.session.port.parse(&query, without_empty_statements)).await?
             {
-                query = only.into();
+                query = only;
                 command = Box::pin(self.session.port.parse(&query, Command::parse)).await?;
             }
             let command = command.map_err(|error| Report::from(error).within(&query, &query));

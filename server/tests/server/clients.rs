@@ -53,10 +53,10 @@ fn values_of_all_types_come_back() {
         let found = client.query("SELECT i, f, b, s FROM t WHERE i < $1 ORDER BY i DESC", &[&7i32]).await.unwrap();
         let found: Vec<_> = found.iter().map(|row| (row.get(0), row.get(1), row.get(2), row.get(3))).collect();
         assert_eq!(found, rows);
-        // A declared integer counts as BIGINT, and VARCHAR as TEXT.
+        // A declared integer keeps its width, and VARCHAR counts as TEXT.
         let select = client.prepare_typed("SELECT $1 + 1, $2", &[Type::INT4, Type::VARCHAR]).await.unwrap();
         let row = client.query_one(&select, &[&1i32, &"x"]).await.unwrap();
-        assert_eq!((row.get(0), row.get(1)), (2i64, "x"));
+        assert_eq!((row.get(0), row.get(1)), (2i32, "x"));
         // A NULL has its declared type too.
         let half = client.prepare_typed("SELECT (coalesce($1, 1) / 2)::text", &[Type::FLOAT8]).await.unwrap();
         assert_eq!(client.query_one(&half, &[&None::<f64>]).await.unwrap().get::<_, &str>(0), "0.5");

@@ -46,7 +46,7 @@ impl Change<'_> {
             Managed::Owner(subject, _) | Managed::Rename(subject, _) | Managed::SetSchema(subject, _)
                 if *is_optional && self.subject(subject)?.is_none() =>
             {
-                self.skip_missing("relation", &subject.name.name)
+                self.skip_missing("relation", &subject.name.name);
             }
             Managed::CreateSchema { name, objects, .. } if !objects.is_empty() && (*is_optional || name == PUBLIC) => {
                 return Err(Error::unsupported("CREATE SCHEMA with objects for a schema that may exist").into());
@@ -59,7 +59,7 @@ impl Change<'_> {
             Managed::CreateSchema { name, .. }
                 if *is_optional && self.is_postgres() && self.catalog().schema(name)?.is_some() =>
             {
-                self.skip_existing("schema", name)
+                self.skip_existing("schema", name);
             }
             Managed::CreateSchema { name, .. }
                 if name == PUBLIC || *is_optional && self.catalog().schema(name)?.is_some() =>

@@ -141,7 +141,7 @@ impl<'q> Names<'q> {
             Expr::Column { table: Some(table), name, .. } if name == "*" => self.note_bare(table),
             Expr::Literal(_) | Expr::Column { .. } | Expr::Parameter(_) => {}
             Expr::Unary(_, expr) | Expr::Is { expr, .. } | Expr::Cast(expr, _) | Expr::OfFirstEdition(expr) => {
-                self.of_expr(expr)
+                self.of_expr(expr);
             }
             Expr::Powers(operands) => operands.iter().for_each(|expr| self.of_expr(expr)),
             Expr::Binary(_, left, right) => {
