@@ -83,7 +83,7 @@ impl<'a> Faults<'a> {
             }
             lives.extend(self.retry_after_failed_recovery(random, &share).into_iter().flatten());
             // About one series in 40 leaves the sectors that would complete its batch.
-            for _ in 0..4 {
+            for _ in 0..8 {
                 lives.extend(self.interrupted_recoveries(random, &share).into_iter().flatten());
             }
             lives.push(self.life(random, share));
