@@ -20,6 +20,7 @@ mod layout;
 pub mod locks;
 mod occupancy;
 mod overlay;
+mod packed_keys;
 mod parallel;
 mod past;
 mod reader;
@@ -48,6 +49,8 @@ pub use claims::{Known, Mark, Obstacle};
 pub use occupancy::Occupancy;
 #[doc(hidden)]
 pub use overlay::{with_writers, without_writes};
+#[doc(hidden)]
+pub use packed_keys::PackedKeys;
 #[doc(hidden)]
 pub use parallel::{Parallel, StoreWorkers};
 pub use past::Past;

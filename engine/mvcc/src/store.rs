@@ -37,7 +37,7 @@ use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, inv
 use super::reader::Reader;
 use super::recent::Recent;
 use super::stages::{Changes, Parts, Stages};
-use super::{Commit, Conflict, Cursor, Error, ROWS, Scan, Snapshot, Time, Version};
+use super::{Commit, Conflict, Cursor, Error, PackedKeys, ROWS, Scan, Snapshot, Time, Version};
 use engine_base::{check, disk};
 use engine_storage::{Batch, Entry, KeyRange, Pair, Progress, Storage};
 
@@ -289,11 +289,11 @@ impl<S: Storage> Store<S> {
 
     /// Decides whether keys that a snapshot has seen are still there. [`Store::validate`] refuses a snapshot that is too old.
     #[doc(hidden)]
-    pub fn validate_existing(&self, keys: &[Vec<u8>], snapshot: Version) -> Result<Result<(), Conflict>, Error> {
+    pub fn validate_existing(&self, keys: &PackedKeys, snapshot: Version) -> Result<Result<(), Conflict>, Error> {
         // Below the watermark, replicas have collected different tombstones.
         for key in keys.iter().filter(|_| (self.watermark..self.applied).contains(&snapshot)) {
             if let Some(version) = self.removed_since(key, snapshot)? {
-                return Ok(Err(Conflict::Read { key: key.clone(), version }));
+                return Ok(Err(Conflict::Read { key: key.to_vec(), version }));
             }
         }
         if check::is_on() && snapshot >= self.watermark {

@@ -8,7 +8,7 @@ use super::protocol::ClientId;
 use super::roster::RosterChange;
 use super::vacuum::Vacuum;
 use crate::encoding::{self, value::Format};
-use crate::mvcc::{Commit, Part, StageId, Time, Version};
+use crate::mvcc::{Commit, PackedKeys, Part, StageId, Time, Version};
 use crate::sql::{Notification, Output, sequence};
 
 /// A replicated command. Applying it depends only on its content and on replicated state, so every replica decides
@@ -59,7 +59,7 @@ pub enum Command {
         output: Output,
         commit: Commit,
         /// Keys that must still be there, with any value.
-        existing: Vec<Vec<u8>>,
+        existing: PackedKeys,
         /// Whether the gateway runs the statement again if the validation fails. That failure is then not recorded, because
         /// it would answer the next attempt.
         is_attempt: bool,
@@ -77,7 +77,7 @@ pub enum Command {
         transaction: u64,
         output: Output,
         commit: Commit,
-        existing: Vec<Vec<u8>>,
+        existing: PackedKeys,
         is_attempt: bool,
         /// If it commits, each replica hands these to its listeners. They are not stored.
         notifications: Vec<Notification>,
@@ -101,7 +101,7 @@ pub enum Command {
         client: ClientId,
         transaction: u64,
         commit: Commit,
-        existing: Vec<Vec<u8>>,
+        existing: PackedKeys,
         stage: Option<StageId>,
     },
 }

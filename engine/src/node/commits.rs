@@ -13,7 +13,7 @@ use super::room::Demand;
 use super::session::{Execution, Waiting};
 use super::{Error, Ready};
 use crate::encoding;
-use crate::mvcc::{Commit, Effect, StageId, Txn, View};
+use crate::mvcc::{Commit, Effect, PackedKeys, StageId, Txn, View};
 use crate::sql::{self, Notification, Output, Signals, SqlState, Variables};
 use crate::storage::Storage;
 
@@ -34,7 +34,7 @@ pub(super) struct Request {
     pub again: Option<Execution>,
     pub reclaim: Option<Box<Reclaim>>,
     /// The keys that must still be there. `None` if the transaction takes no locks.
-    existing: Option<Vec<Vec<u8>>>,
+    existing: Option<PackedKeys>,
     notifications: Vec<Notification>,
     is_step: bool,
     pub effect: Effect,

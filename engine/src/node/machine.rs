@@ -19,7 +19,7 @@ use super::protocol::ClientId;
 use super::vacuum::Vacuum;
 use super::version::{NEXT_VERSION, VERSION};
 use crate::encoding::value::Format;
-use crate::mvcc::{self, Commit, Conflict, Ending, Stage, StageId, Store, Time, Version};
+use crate::mvcc::{self, Commit, Conflict, Ending, PackedKeys, Stage, StageId, Store, Time, Version};
 use crate::raft::{Entry, Index, Payload};
 use crate::sql::{Delivery, Output, sequence};
 use crate::storage::{self, Storage};
@@ -43,7 +43,7 @@ struct Record {
 #[derive(Default)]
 struct Terms {
     time: Option<Time>,
-    existing: Vec<Vec<u8>>,
+    existing: PackedKeys,
     is_attempt: bool,
     stage: Option<StageId>,
     is_step: bool,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeBounds as _};
 
-use engine::mvcc::{Commit, StageId, Version};
+use engine::mvcc::{Commit, PackedKeys, StageId, Version};
 use engine::node::protocol::ClientId;
 use engine::node::{Abort, Command, Decided};
 use engine::raft::Index;
@@ -24,7 +24,7 @@ pub type Fate = Result<Index, Abort>;
 #[derive(Default)]
 pub struct Terms {
     /// These keys may have changed, but must still be there.
-    existing: Vec<Vec<u8>>,
+    existing: PackedKeys,
     pub stage: Option<StageId>,
     /// After an abort, the gateway tries again under the same number.
     pub is_attempt: bool,
@@ -86,7 +86,11 @@ impl Decisions {
             }
             Command::Stage(part) => self.stages.add(part),
             Command::Abandon { stage } => {
-                if self.stages.commit(stage).is_some_and(|commit| self.conflict(commit, &[]).is_none()) {
+                if self
+                    .stages
+                    .commit(stage)
+                    .is_some_and(|commit| self.conflict(commit, &PackedKeys::default()).is_none())
+                {
                     self.stages.abandon(stage);
                 }
             }
@@ -124,9 +128,9 @@ impl Decisions {
     }
 
     /// The first committer wins: finds a change after the snapshot to what a transaction has written or read.
-    pub fn conflict(&self, commit: &Commit, existing: &[Vec<u8>]) -> Option<Abort> {
+    pub fn conflict(&self, commit: &Commit, existing: &PackedKeys) -> Option<Abort> {
         let Commit { snapshot, writes, read_keys, read_ranges } = commit;
-        let last_change = |key: &Vec<u8>| since(self.changes.get(key)?, *snapshot).last();
+        let last_change = |key: &[u8]| since(self.changes.get(key)?, *snapshot).last();
         let first_change = |range: &KeyRange| {
             let from_start = self.changes.range::<Vec<u8>, _>((range.start_bound(), Bound::Unbounded));
             let mut within = from_start.take_while(|(key, _)| range.contains(*key));
@@ -134,7 +138,7 @@ impl Decisions {
         };
         let written = writes.iter().find_map(|(key, _)| last_change(key));
         let change = written
-            .or_else(|| read_keys.iter().find_map(last_change))
+            .or_else(|| read_keys.iter().find_map(|key| last_change(key)))
             .or_else(|| read_ranges.iter().find_map(first_change))
             .or_else(|| existing.iter().filter_map(last_change).find(|change| change.is_removal))?;
         Some(Abort::Conflict { version: change.version, written: written.is_some() })

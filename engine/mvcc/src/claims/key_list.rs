@@ -1,17 +1,17 @@
 //! A list of distinct keys that takes about 20 bytes for each key besides its own.
 //!
-//! A load refers to as many rows of another table as it has rows, and each of these has to exist at the commit. So the keys lie
-//! side by side in one buffer, and a hash table with linear probing has their numbers. Only the last key can be removed. No later
+//! A load refers to as many rows of another table as it has rows, and each of these has to exist at the commit. So the keys are
+//! [packed](PackedKeys), and a hash table with linear probing has their numbers. Only the last key can be removed. No later
 //! key has passed its slot then, so the slot just becomes free.
 
 use engine_base::mix::splitmix64;
 use serde::{Deserialize, Serialize};
 
+use crate::PackedKeys;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct KeyList {
-    bytes: Vec<u8>,
-    /// Where each key ends in `bytes`.
-    ends: Vec<usize>,
+    keys: PackedKeys,
     /// The number of a key, counted from 1, or 0 if the slot is free. Their count is a power of two, and at most half are in use.
     slots: Vec<u32>,
 }
@@ -19,27 +19,27 @@ pub(super) struct KeyList {
 /// The size of the hash table depends on keys that are gone, so it does not count.
 impl PartialEq for KeyList {
     fn eq(&self, other: &Self) -> bool {
-        self.ends == other.ends && self.bytes == other.bytes
+        self.keys == other.keys
     }
 }
 
 impl KeyList {
     pub fn len(&self) -> usize {
-        self.ends.len()
+        self.keys.len()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.ends.is_empty()
+        self.len() == 0
     }
 
     /// With the copy that the commit makes, roughly.
     pub fn memory(&self) -> usize {
-        32 * self.len() + 2 * self.bytes.len()
+        32 * self.len() + 2 * self.keys.size()
     }
 
     /// In the order of their insertion.
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        (0..self.len()).map(|position| self.get(position))
+        self.keys.iter()
     }
 
     pub fn contains(&self, key: &[u8]) -> bool {
@@ -50,14 +50,13 @@ impl KeyList {
         if self.contains(key) {
             return;
         }
-        self.bytes.extend_from_slice(key);
-        self.ends.push(self.bytes.len());
+        self.keys.push(key);
         let mut first = self.len() - 1;
         if 2 * self.len() > self.slots.len() {
             (self.slots, first) = (vec![0; (2 * self.len()).next_power_of_two()], 0);
         }
         for position in first..self.len() {
-            let slot = self.slot_of(self.get(position));
+            let slot = self.slot_of(self.keys.get(position));
             self.slots[slot] = u32::try_from(position + 1).expect("no memory holds four billion keys");
         }
     }
@@ -67,23 +66,17 @@ impl KeyList {
             *self = Self::default();
         }
         while self.len() > count {
-            let slot = self.slot_of(self.get(self.len() - 1));
+            let slot = self.slot_of(self.keys.get(self.len() - 1));
             self.slots[slot] = 0;
-            self.ends.pop();
+            self.keys.pop();
         }
-        self.bytes.truncate(self.ends.last().copied().unwrap_or(0));
-    }
-
-    fn get(&self, position: usize) -> &[u8] {
-        let start = position.checked_sub(1).map_or(0, |before| self.ends[before]);
-        &self.bytes[start..self.ends[position]]
     }
 
     /// The slot that has the key, or else the free one where it belongs.
     fn slot_of(&self, key: &[u8]) -> usize {
         let mask = self.slots.len() - 1;
         let mut slot = splitmix64(crc32fast::hash(key).into()) as usize & mask;
-        while self.slots[slot] != 0 && self.get(self.slots[slot] as usize - 1) != key {
+        while self.slots[slot] != 0 && self.keys.get(self.slots[slot] as usize - 1) != key {
             slot = (slot + 1) & mask;
         }
         slot

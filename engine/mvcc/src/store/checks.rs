@@ -10,7 +10,7 @@ use crate::checks::{WINDOW, sample};
 use crate::layout::{APPLIED, SWEPT, WATERMARK, invalid};
 use crate::space::{group_of, is_data};
 use crate::stages::{Fate, Stages};
-use crate::{Commit, Conflict, Error, Time, Txn, Version};
+use crate::{Commit, Conflict, Error, PackedKeys, Time, Txn, Version};
 use engine_storage::{KeyRange, Storage};
 
 impl<S: Storage> Store<S> {
@@ -67,7 +67,7 @@ impl<S: Storage> Store<S> {
         Ok(())
     }
 
-    pub(crate) fn check_not_removed(&self, keys: &[Vec<u8>], since: Version) -> Result<(), Error> {
+    pub(crate) fn check_not_removed(&self, keys: &PackedKeys, since: Version) -> Result<(), Error> {
         for key in sample(keys.iter()) {
             let removal = self.changes(&only(key), since)?.pop().filter(|last| last.is_tombstone);
             assert!(removal.is_none(), "the validation of snapshot {since} has missed {removal:?}");

@@ -6,7 +6,7 @@ use std::ops::Bound;
 
 use super::Txn;
 use crate::locks::{Lock, Mode};
-use crate::{Claims, Error, Isolation, Mark, Read, Savepoint, Store, Version, space};
+use crate::{Claims, Error, Isolation, Mark, PackedKeys, Read, Savepoint, Store, Version, space};
 use engine_storage::{KeyRange, Storage};
 
 impl Txn {
@@ -104,9 +104,8 @@ impl Txn {
 
     /// The keys that nobody may have removed when the transaction commits.
     #[doc(hidden)]
-    pub fn existing(&self) -> Vec<Vec<u8>> {
-        let Some(claims) = self.claims() else { return Vec::new() };
-        claims.existing().map(<[u8]>::to_vec).collect()
+    pub fn existing(&self) -> PackedKeys {
+        self.claims().map(|claims| claims.existing().collect()).unwrap_or_default()
     }
 
     /// Whether it is certain that no write or read in memory has a conflict. This looks at what others have changed, so a long

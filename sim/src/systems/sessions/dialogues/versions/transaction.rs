@@ -2,7 +2,9 @@
 
 use std::ops::Bound;
 
-use engine::mvcc::{Commit, Conflict, Head, Isolation, Known, Mark, Outgoing, Savepoint, StageId, Txn, View};
+use engine::mvcc::{
+    Commit, Conflict, Head, Isolation, Known, Mark, Outgoing, PackedKeys, Savepoint, StageId, Txn, View,
+};
 
 use super::keys::{self, KeySet};
 use super::model::{Claimed, Model};
@@ -27,7 +29,7 @@ pub struct Running {
 /// A commit whose parts are on their way.
 pub struct Staging {
     outgoing: Outgoing,
-    existing: Vec<Vec<u8>>,
+    existing: PackedKeys,
     pub has_spilled: bool,
     pub model: Model,
 }
@@ -262,8 +264,8 @@ impl Staging {
     }
 }
 
-fn named<'k>(all: impl Iterator<Item = &'k Vec<u8>>) -> KeySet {
-    all.fold(0, |set, key| set | keys::named(key))
+fn named(all: impl Iterator<Item = impl AsRef<[u8]>>) -> KeySet {
+    all.fold(0, |set, key| set | keys::named(key.as_ref()))
 }
 
 fn validated(commit: &Commit) -> KeySet {
@@ -272,7 +274,7 @@ fn validated(commit: &Commit) -> KeySet {
 }
 
 /// Validates a commit as a replica does.
-fn decide(round: &Round<'_>, model: &Model, existing: &[Vec<u8>], commit: &Commit) -> Checked<bool> {
+fn decide(round: &Round<'_>, model: &Model, existing: &PackedKeys, commit: &Commit) -> Checked<bool> {
     let store = round.store.read();
     judge(round, model, &store.validate_existing(existing, commit.snapshot)?.and(store.validate(commit)?))
 }
