@@ -16,6 +16,10 @@ pub(in crate::executor) struct CheckedFloats {
 }
 
 impl CheckedFloats {
+    pub(super) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
     pub(super) fn add(&mut self, statistic: Statistic, x: f64) -> Result<(), Error> {
         let (before, count) = (self.sum, (self.count + 1) as f64);
         let sum = match statistic {

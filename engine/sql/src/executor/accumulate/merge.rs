@@ -10,10 +10,11 @@ use crate::types::Value;
 
 impl States {
     pub fn can_merge(&self) -> bool {
-        use Accumulator::{Best, Decimals, OtherSum, Sum, Truth};
+        use Accumulator::{Best, Checked, Decimals, OtherSum, Sum, Truth};
         let Self::Others(accumulators) = self else { return true };
-        accumulators.iter().all(|state| {
-            matches!(state, Sum { .. } | Decimals { .. } | Best(_) | Truth(_) | OtherSum(Value::Numeric(_)))
+        accumulators.iter().all(|state| match state {
+            Checked(floats) => floats.is_empty(),
+            _ => matches!(state, Sum { .. } | Decimals { .. } | Best(_) | Truth(_) | OtherSum(Value::Numeric(_))),
         })
     }
 
