@@ -337,6 +337,11 @@ pub enum Field {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fields(Option<Box<[Option<String>; Field::Constraint as usize + 1]>>);
 
+/// Stops a statement until its session has got the locks that it has claimed.
+pub fn locks_first() -> Error {
+    Error::new(SqlState::LOCKS_FIRST, "the statement needs locks").with_hint("run it in a session")
+}
+
 impl Error {
     /// Whether the statement was cancelled, or has lost its snapshot. That says nothing about the text that was being bound.
     pub(crate) fn is_interruption(&self) -> bool {

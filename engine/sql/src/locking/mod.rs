@@ -14,6 +14,7 @@ pub(crate) mod observer;
 mod writers;
 
 pub use self::describe::targets;
+pub use crate::error::locks_first;
 use std::cell::RefMut;
 
 pub use locker::{Locker, Next, lost};
@@ -27,10 +28,6 @@ use crate::settings::Variables;
 use crate::syntax::ast::{LockTables, Wait};
 use engine_mvcc::locks::{Lock, Mode};
 use engine_mvcc::{Claims, Isolation, Obstacle, Read, Transaction, space};
-
-pub fn locks_first() -> Error {
-    Error::new(SqlState::LOCKS_FIRST, "the statement needs locks").with_hint("run it in a session")
-}
 
 /// The claims, for a statement that cannot do without them.
 pub(crate) fn claims(txn: &dyn Transaction) -> Result<RefMut<'_, Claims>, Error> {

@@ -21,8 +21,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::Inputs;
-use crate::error::{Error, Failure, SqlState};
-use crate::locking::locks_first;
+use crate::error::{Error, Failure, SqlState, locks_first};
 use crate::schema::sequence::{Blocks, Position, Sequence, Values, Wanted};
 use engine_mvcc::{Isolation, Transaction, space};
 
