@@ -144,7 +144,9 @@ pub(crate) fn check(names: &[String], txn: &dyn Transaction) -> Result<()> {
         for key in table.foreign_keys.iter().filter(|key| key.name == constraint) {
             let parent = foreign::parent_of(key, txn)?;
             for values in fitting(key.columns.clone()) {
-                if foreign::dangles(&table, key, &parent, values, false, txn)? {
+                if !foreign::has_key(&parent, &key.referenced, values, txn)?
+                    && foreign::is_referred_to(&table, key, values, txn)?
+                {
                     return Err(foreign::violation(&table, key, values, &parent, viewer.may_read(&table, txn)?));
                 }
             }

@@ -237,10 +237,20 @@ impl Check<'_> {
                 let key = &table.foreign_keys[*key];
                 let parent = parent_of(key, writing.txn)?;
                 for part in self.values.parts() {
-                    for values in distinct(&part?) {
+                    let (part, mut missing) = (part?, Vec::new());
+                    for at in distinct(&part) {
                         writing.checkpoint()?;
-                        claim_parent(&parent, &key.referenced, values, writing.txn)?;
-                        if dangles(table, key, &parent, values, is_deferred, writing.txn)? {
+                        claim_parent(&parent, &key.referenced, &part[at], writing.txn)?;
+                        if !has_key(&parent, &key.referenced, &part[at], writing.txn)? {
+                            missing.push(at);
+                        }
+                    }
+                    // The error names the first row that was written, wherever a part ends.
+                    missing.sort_unstable();
+                    for values in missing.into_iter().map(|at| &part[at]) {
+                        writing.checkpoint()?;
+                        // A deferred check does not look for the row yet, because that would lock its table against other inserts.
+                        if is_deferred || is_referred_to(table, key, values, writing.txn)? {
                             let error = |txn: &dyn Transaction| {
                                 Ok(violation(table, key, values, &parent, viewer.may_read(table, txn)?))
                             };
@@ -270,10 +280,10 @@ fn claim_parent(parent: &Table, columns: &[usize], values: &[Value], txn: &mut d
     Ok(())
 }
 
-/// Each list of values once, in the order of keys, in which lookups are fastest.
-fn distinct(all: &[Row]) -> Vec<&Row> {
+/// The first position of each list of values, in the order of keys, in which lookups are fastest.
+fn distinct(all: &[Row]) -> Vec<usize> {
     if all.len() < 2 {
-        return all.iter().collect();
+        return (0..all.len()).collect();
     }
     let encoded = |values: &Row| {
         let mut encoded = Vec::new();
@@ -282,7 +292,7 @@ fn distinct(all: &[Row]) -> Vec<&Row> {
         }
         encoded
     };
-    let by_key: BTreeMap<Vec<u8>, &Row> = all.iter().map(|values| (encoded(values), values)).collect();
+    let by_key: BTreeMap<Vec<u8>, usize> = (0..all.len()).rev().map(|at| (encoded(&all[at]), at)).collect();
     by_key.into_values().collect()
 }
 
@@ -296,19 +306,9 @@ pub(super) fn parent_of(key: &ForeignKey, txn: &dyn Transaction) -> Result<Arc<T
     Catalog::new(txn).table(&key.parent())?.ok_or_else(|| missing_table(&key.parent()))
 }
 
-/// Whether a row has these values in a foreign key, and they refer to nothing. A deferred check does not look for
-/// the row yet, because that would lock its table against other inserts.
-pub(super) fn dangles(
-    table: &Table,
-    key: &ForeignKey,
-    parent: &Table,
-    values: &[Value],
-    is_deferred: bool,
-    txn: &dyn Transaction,
-) -> Result<bool> {
-    // The row that made this reference may itself have been changed or deleted since.
-    Ok(!has_key(parent, &key.referenced, values, txn)?
-        && (is_deferred || nth_matching(0, table, &key.columns, values, txn, None)?.is_some()))
+/// Whether a row has these values in a foreign key. The row that made a reference may have been changed or deleted since.
+pub(super) fn is_referred_to(table: &Table, key: &ForeignKey, values: &[Value], txn: &dyn Transaction) -> Result<bool> {
+    Ok(nth_matching(0, table, &key.columns, values, txn, None)?.is_some())
 }
 
 pub(super) fn missing_table(name: &QualifiedName) -> Failure {
