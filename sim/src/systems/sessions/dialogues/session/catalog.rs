@@ -152,7 +152,7 @@ impl Session {
         found.ok_or(Stop::Error("42P01"))
     }
 
-    fn has_privileges_of(&self, role: Role) -> bool {
+    pub fn has_privileges_of(&self, role: Role) -> bool {
         let user = self.current_user();
         user == role || user.may_become(role) && (user != Role::Ann || self.state.database.catalog.ann_inherits)
     }

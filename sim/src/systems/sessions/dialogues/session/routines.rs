@@ -3,7 +3,7 @@
 
 use super::catalog::Role;
 use super::features::Mix;
-use super::model::{Model, Outcome, Session, Stop};
+use super::model::{Model, Outcome, Session, Stop, require};
 use super::notifications::{Sender, Signal};
 use super::settings::{self, Setting, TENANT};
 use super::statement::Statement;
@@ -79,6 +79,8 @@ impl Model {
     pub fn routine(&mut self, routine: &Routine) -> Outcome<&'static str> {
         match routine {
             Routine::Call { tenant, is_local } => {
+                // In the past, the function could admit a stranger by old rows.
+                require(!self.session.transaction.is_in_past || self.session.has_privileges_of(Role::Bob), "0A000")?;
                 if !is_local {
                     self.session.state.set(false, |settings| settings.values[TENANT] = *tenant);
                 }
@@ -89,7 +91,7 @@ impl Model {
                 let outcome = body.iter().try_for_each(|statement| self.apply(statement).map(drop));
                 // SET LOCAL has an effect here, so it never warns.
                 self.answer.truncate(said);
-                match outcome.and(super::model::require(!raises, "P0001")) {
+                match outcome.and(require(!raises, "P0001")) {
                     Err(Stop::Error(_)) if *catches => self.session.state = before,
                     outcome => outcome?,
                 }
