@@ -71,7 +71,11 @@ impl Conversation<'_> {
         }
         let is_gathered = *holds || *scrolls == Some(true);
         // Not as the last statement, so that an error below undoes what it writes.
-        let mut results = if !is_gathered && let Some(marked) = Marks::query(query)? {
+        let mut results = if let Some(marked) = Marks::query(query)? {
+            if is_gathered {
+                let message = "a cursor with SCROLL or WITH HOLD cannot be FOR UPDATE or FOR SHARE";
+                return Err(Report::error(SqlState::FEATURE_NOT_SUPPORTED, message).into());
+            }
             let answer = self.session.run(&marked, params, false).await?;
             Results::with_marks(Marks::split(Output::clone(&answer), &self.session))
         } else {

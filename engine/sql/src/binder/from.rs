@@ -59,7 +59,7 @@ impl Binder<'_> {
             ast::From::Query { query, lateral, alias } => {
                 let context = if *lateral { surroundings.lateral } else { surroundings.plain };
                 let called = alias.as_ref().map_or("", |alias| &alias.name);
-                let mut bound = self.inner_query(query, Context { locks: context.locks.within(called), ..context })?;
+                let mut bound = self.inner_query(query, Context { locks: context.locks.within(called)?, ..context })?;
                 if context.outer.is_some() {
                     self.keep_function(query, &mut bound.node);
                 }
@@ -176,7 +176,7 @@ impl Binder<'_> {
                     self.catalog.require(Privilege::Update, view.id, &view.name)?;
                 }
                 self.views.set(self.views.get() + 1);
-                let bind = || self.deeper(|| self.locked_view(&view, context.locks.within(called)));
+                let bind = || self.deeper(|| self.locked_view(&view, context.locks.within(called)?));
                 let query = self.catalog.in_old_view(&view, bind, |query| judges_rows_alone(&query.node));
                 self.views.set(self.views.get() - 1);
                 let mut query = query?;

@@ -24,8 +24,14 @@ impl Locks<'_> {
     }
 
     /// The locks within the view or subquery with this name.
-    pub fn within(self, name: &str) -> Locks<'static> {
-        Locks { own: &[], inherited: self.of(name) }
+    pub fn within(self, name: &str) -> Result<Locks<'static>> {
+        let inherited = self.of(name);
+        // Only the tables of a cursor's own FROM get marks, so FETCH would return rows that its transaction has deleted.
+        if inherited.is_some() && self.own.iter().any(|lock| lock.marks_rows) {
+            let error = Error::unsupported(format!("a cursor that locks the view or subquery {name:?}"));
+            return Err(error.with_hint("name its tables in FROM, or lock only tables with FOR UPDATE OF").into());
+        }
+        Ok(Locks { own: &[], inherited })
     }
 
     /// Fails if there is a clause, because the rows of this construct are no rows of tables.
