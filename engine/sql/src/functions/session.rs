@@ -21,9 +21,8 @@ pub(super) static FUNCTIONS: &[Scalar] = functions! {
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used: true }, caller.txn()?)?;
     "setval"[caller](name: Text, last: Integer, is_used: Boolean) -> Integer, volatile, changes_sequence =
         caller.inputs()?.set_value(to_set(name, caller)?, Position { last, is_used }, caller.txn()?)?;
-    "currval"[caller](name: Text) -> Integer, volatile =
-        caller.inputs()?.current_value(Some(&to_use(name, &[Privilege::Usage, Privilege::Select], caller)?))?;
-    "lastval"[caller]() -> Integer, volatile = caller.inputs()?.current_value(None)?;
+    "currval"[caller](name: Text) -> Integer, volatile = current_value(caller.catalog()?.sequence(name)?, caller)?;
+    "lastval"[caller]() -> Integer, volatile = current_value(caller.inputs()?.last_sequence()?, caller)?;
     "pg_get_serial_sequence"[caller](table: Text, column: Text) -> Text = caller.catalog()?.sequence_of(table, column)?;
     "current_setting"[caller](name: Text) -> Text = setting(caller, name, false)?;
     "current_setting"[caller](name: Text, is_optional: Boolean) -> Text = setting(caller, name, is_optional)?;
@@ -87,10 +86,15 @@ fn uuid(caller: Caller<'_>) -> Result<Value, Error> {
     Ok(Value::Uuid(bytes))
 }
 
-/// A sequence on which the user has one of these privileges.
-fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
+fn current_value(sequence: Sequence, caller: Caller<'_>) -> Result<i64, Failure> {
+    let sequence = to_use(sequence, &[Privilege::Usage, Privilege::Select], caller)?;
+    Ok(caller.inputs()?.current_value(&sequence)?)
+}
+
+/// The sequence, if the user has one of these privileges on it.
+fn to_use(sequence: Sequence, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
     let catalog = caller.catalog()?;
-    let (sequence, user) = (catalog.sequence(name)?, catalog.user()?);
+    let user = catalog.user()?;
     // Whoever may insert into a table may use the sequences of its columns.
     let table = sequence.owner.filter(|_| privileges.contains(&Privilege::Usage));
     let others = privileges[1..].iter().map(|&privilege| (privilege, sequence.id));
@@ -103,7 +107,7 @@ fn to_use(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Se
 }
 
 fn writable(name: &str, privileges: &[Privilege], caller: Caller<'_>) -> Result<Sequence, Failure> {
-    let sequence = to_use(name, privileges, caller)?;
+    let sequence = to_use(caller.catalog()?.sequence(name)?, privileges, caller)?;
     if caller.is_read_only_in(&sequence.name.schema)? {
         let message = "cannot change a sequence in a read-only transaction";
         return Err(Error::new(SqlState::READ_ONLY_TRANSACTION, message).into());

@@ -39,8 +39,8 @@ const SHARED_RESERVATIONS: usize = 8;
 pub(super) struct Sequences {
     /// The results of `currval` before the statement, by instance.
     current: BTreeMap<u64, i64>,
-    /// The instance of the last `nextval` before the statement.
-    last: Option<u64>,
+    /// That of the last `nextval` before the statement.
+    last: Option<Sequence>,
     statement: Statement,
 }
 
@@ -49,8 +49,8 @@ pub(super) struct Sequences {
 struct Statement {
     /// By instance.
     journals: BTreeMap<u64, Journal>,
-    /// The instance of the last `nextval` in the present run.
-    last: Option<u64>,
+    /// That of the last `nextval` in the present run.
+    last: Option<Sequence>,
     sets: usize,
     defers: bool,
     lock_stops: u8,
@@ -186,7 +186,7 @@ impl Sequences {
     /// A new statement begins.
     pub fn begin(&mut self) {
         let Statement { journals, last, .. } = std::mem::take(&mut self.statement);
-        self.last = last.or(self.last);
+        self.last = last.or(self.last.take());
         for (instance, journal) in journals {
             self.current.extend(journal.run.current.map(|value| (instance, value)));
         }
@@ -215,6 +215,11 @@ impl Sequences {
 
 fn stop() -> Error {
     Error::new(SqlState::SEQUENCE_FIRST, "the statement needs a sequence")
+}
+
+fn unused() -> Error {
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "this session has not used the sequence yet")
+        .with_hint("call nextval first")
 }
 
 /// What a statement asks.
@@ -246,7 +251,7 @@ impl Inputs {
                 journal.run.calls += 1;
                 value
             };
-            (journal.run.current, statement.last) = (Some(value), Some(instance));
+            (journal.run.current, statement.last) = (Some(value), Some(sequence));
             Ok(value)
         })
     }
@@ -301,16 +306,17 @@ impl Inputs {
         }))
     }
 
-    /// `currval` of a sequence, or `lastval`.
-    pub(crate) fn current_value(&self, sequence: Option<&Sequence>) -> Result<i64, Error> {
-        let Sequences { current, last, statement } = &self.draws.read().sequences;
-        let value = sequence.map(|sequence| sequence.instance).or(statement.last).or(*last).and_then(|instance| {
-            statement.journals.get(&instance).and_then(|it| it.run.current).or_else(|| current.get(&instance).copied())
-        });
-        value.ok_or_else(|| {
-            Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "this session has not used the sequence yet")
-                .with_hint("call nextval first")
-        })
+    /// The sequence that `lastval` reads.
+    pub(crate) fn last_sequence(&self) -> Result<Sequence, Error> {
+        let Sequences { last, statement, .. } = &self.draws.read().sequences;
+        statement.last.as_ref().or(last.as_ref()).cloned().ok_or_else(unused)
+    }
+
+    /// `currval`.
+    pub(crate) fn current_value(&self, Sequence { instance, .. }: &Sequence) -> Result<i64, Error> {
+        let Sequences { current, statement, .. } = &self.draws.read().sequences;
+        let of_statement = statement.journals.get(instance).and_then(|journal| journal.run.current);
+        of_statement.or_else(|| current.get(instance).copied()).ok_or_else(unused)
     }
 
     /// For DISCARD ALL. Returns whether earlier statements had left any values.
