@@ -15,6 +15,8 @@ use engine_base::latch::Latch;
 
 /// An inbox that holds more takes no further commit. So it always has room for one commit, of whatever size.
 const MAX_BYTES: usize = 16 << 20;
+/// With names of 63 bytes, they take less memory than a full inbox.
+const MAX_CHANNELS: usize = 100_000;
 
 /// What NOTIFY has said. It is a part of a command in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -74,13 +76,19 @@ impl Inbox {
         if subscriptions.is_empty() {
             return;
         }
-        let State { channels, queue, bytes, .. } = &mut *self.0.write();
+        let mut state = self.0.write();
+        let State { channels, queue, bytes, .. } = &mut *state;
         for subscription in subscriptions {
             match subscription {
                 Subscription::Listen(channel) => drop(channels.insert(channel)),
                 Subscription::Unlisten(Some(channel)) => drop(channels.remove(&channel)),
                 Subscription::Unlisten(None) => channels.clear(),
             }
+        }
+        if channels.len() > MAX_CHANNELS {
+            let message = format!("the session listens to more than {MAX_CHANNELS} channels");
+            let hint = "connect again, and UNLISTEN the channels that are not needed any more";
+            return state.close(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint(hint));
         }
         queue.retain(|delivery| channels.contains(&delivery.notification.channel));
         *bytes = queue.iter().map(Delivery::bytes).sum();
@@ -165,5 +173,19 @@ impl State {
         if let Some(waker) = self.waker.take() {
             waker.wake();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_channel_too_many_closes_the_inbox() {
+        let inbox = Inbox::default();
+        inbox.subscribe((0..MAX_CHANNELS).map(|number| Subscription::Listen(number.to_string())).collect());
+        assert_eq!(inbox.take(), Ok(None));
+        inbox.subscribe(vec![Subscription::Listen("more".into())]);
+        assert_eq!(inbox.take().unwrap_err().state, SqlState::PROGRAM_LIMIT_EXCEEDED);
     }
 }
