@@ -11,6 +11,7 @@ use crate::storage::StorageOptions;
 use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::branch::Branch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -45,6 +46,9 @@ pub struct Scenario {
     /// Sizes and thresholds of the engine that are not the defaults, by name. They are the same on all nodes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub knobs: Knobs,
+    /// From a pass of a probe on, the run makes other random choices. Guided sweeps add this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Branch>,
     /// The nodes that run after the faults have stopped. If their undamaged disks are no quorum, more nodes run. All
     /// others stay down for good.
     pub core: BTreeSet<u8>,

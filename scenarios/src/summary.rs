@@ -25,6 +25,7 @@ impl Scenario {
         lines.extend(self.ballast().map(|ballast| ("data".to_owned(), ballast.to_string())));
         lines.extend(self.protocol().map(|protocol| ("protocol".to_owned(), protocol.describe())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
+        lines.extend(self.branch.map(|branch| ("branch".to_owned(), branch.to_string())));
         lines.push(("mode".to_owned(), self.describe_mode()));
         lines
     }

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use scenarios::{FaultsMode, Overrides, Scenario, WorkloadKind};
 use sim::play;
-use sim::report::{Report, number};
+use sim::run::report::{Report, number};
 
 /// The number of runs for each median. The bank uses a quarter of that.
 const UNIVERSES: u64 = 40;

@@ -15,9 +15,9 @@ use engine::raft::{self, Plan, Role};
 use engine::sql::types::Value;
 use engine::storage::{AnyStorage, BTree, BTreeOptions};
 use scenarios::streams::stream;
-use sim::disk::{DiskOptions, SimDisk};
-use sim::network::{Address, Network, NetworkOptions};
-use sim::orrery::Packet;
+use sim::hardware::disk::{DiskOptions, SimDisk};
+use sim::hardware::network::{Address, Network, NetworkOptions};
+use sim::universe::Packet;
 
 const TICK_NS: u64 = 10_000_000;
 const CLIENTS: u32 = 50;

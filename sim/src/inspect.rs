@@ -117,7 +117,7 @@ impl Run {
             let revision = REVISION.to_string();
             return Ok(Self { name, revision, digest, digest_version: digest::VERSION, events });
         };
-        if header.film != film::FORMAT {
+        if !(film::OLDEST_FORMAT..=film::FORMAT).contains(&header.film) {
             let (path, format) = (path.display(), header.film);
             bail!("the film {path} has format {format}, but this version reads format {}: film it again", film::FORMAT);
         }

@@ -4,8 +4,8 @@
 //!
 //! - [`host`] is the real machine, and [`hardware`] simulates the network, the disks and the clocks.
 //! - [`run`] has the results of a run of the cluster.
-//! - [`universe`] runs one scenario against a [`universe::System`], and [`orrery`] is this system for Orrery.
-//! - [`play()`] plays one scenario and returns its [`report`].
+//! - [`universe`] runs one scenario of the cluster.
+//! - [`play()`] plays one scenario and returns its [report](run::report).
 //! - [`search`] plays many scenarios and shrinks those that fail.
 //! - [`explain`] tells people what happened in a run.
 //! - [`systems`] lists what can be simulated. Sweeps, traces and shrinking are those of [`sim_core`].
@@ -19,8 +19,6 @@ pub mod host;
 pub mod inspect;
 mod logging;
 mod model;
-pub mod orrery;
-
 mod play;
 mod real;
 pub mod run;
@@ -32,9 +30,6 @@ pub mod universe;
 
 pub use sim_hardware as hardware;
 
-// Other crates may import these modules by their old paths.
-pub use explain::{html, narrate};
-pub use hardware::{clock, disk, draw, network};
 pub use play::{Footage, play, play_twice, watch};
-pub use run::{digest, film, report, story, trace, verdict};
-pub use search::{guided, shrink, sweep};
+pub use run::trace;
+pub use search::sweep;

@@ -10,7 +10,6 @@ use scenarios::{Fate, Recorder, Scenario};
 use sim_core::isolation;
 
 use crate::host::{stacks, thread_cpu_us};
-use crate::orrery::{self, Orrery};
 use crate::run::film::Event;
 use crate::run::report::Report;
 use crate::universe::{self, Direction, Played, Universe, Watch};
@@ -31,7 +30,7 @@ pub struct Footage {
     pub record: Recorder,
 }
 
-/// Plays a scenario, which must be valid. If the engine panics, the report has the verdict [`Panic`](crate::verdict::Verdict::Panic).
+/// Plays a scenario, which must be valid. If the engine panics, the report has the verdict [`Panic`](crate::run::verdict::Verdict::Panic).
 pub fn play(scenario: &Scenario) -> Report {
     watch(scenario, Watch::default()).0
 }
@@ -43,11 +42,7 @@ pub fn watch(scenario: &Scenario, watch: Watch) -> (Report, Footage) {
 }
 
 /// Plays a scenario for some steps, and looks at its universe. `None` if the run ends before.
-pub(crate) fn halt<T: Send>(
-    scenario: &Scenario,
-    steps: u64,
-    look: &(impl Fn(&Universe<Orrery>) -> T + Sync),
-) -> Option<T> {
+pub(crate) fn halt<T: Send>(scenario: &Scenario, steps: u64, look: &(impl Fn(&Universe) -> T + Sync)) -> Option<T> {
     isolation::on_new_thread(STACK, || {
         let mut seen = None;
         play_here(
@@ -66,16 +61,16 @@ pub(crate) fn branch(scenario: &Scenario, steps: u64, seed: u64) -> Report {
     played.expect("nothing has halted the run").0
 }
 
-/// Plays a scenario twice. If the two runs differ, the verdict is [`Determinism`](crate::verdict::Verdict::Determinism).
+/// Plays a scenario twice. If the two runs differ, the verdict is [`Determinism`](crate::run::verdict::Verdict::Determinism).
 pub fn play_twice(scenario: &Scenario) -> Report {
     isolation::twice(|| play(scenario))
 }
 
-fn play_here(scenario: &Scenario, watch: Watch, direction: Direction<'_, Orrery>) -> Option<(Report, Footage)> {
+fn play_here(scenario: &Scenario, watch: Watch, direction: Direction<'_>) -> Option<(Report, Footage)> {
     let start = thread_cpu_us();
     let shared = Rc::new(scenario.clone());
     let played = isolation::catch(|| universe::run_directed(shared, watch, direction))
-        .unwrap_or_else(|panic| Some(orrery::wreck(panic)))?;
+        .unwrap_or_else(|panic| Some(universe::wreck(panic)))?;
     let Played {
         outcome,
         digest,

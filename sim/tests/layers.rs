@@ -8,7 +8,6 @@ const LAYERS: &[&str] = &[
     "run",
     "universe",
     "logging",
-    "orrery",
     "play",
     "search",
     "explain",
@@ -20,9 +19,8 @@ const LAYERS: &[&str] = &[
     "cli",
 ];
 
-/// Another crate, and two released paths.
-const EXCEPTIONS: [&str; 3] =
-    ["crate::hardware", "pub use crate::inspect;", "pub use crate::orrery::{Packet, run, wreck};"];
+/// Another crate.
+const EXCEPTIONS: [&str; 1] = ["crate::hardware"];
 
 #[test]
 fn modules_use_only_lower_layers() {

@@ -1,4 +1,4 @@
-//! Tests of the engine from outside: SQL scripts on an embedded database, its released paths, and rules for its source.
+//! Tests of the engine from outside: SQL scripts on an embedded database, and rules for its source.
 
 mod advisor;
 mod bytecode;
@@ -6,7 +6,6 @@ mod consistency;
 mod constants;
 mod learning;
 mod plans;
-mod released;
 mod result_cache;
 mod slt;
 mod sql;

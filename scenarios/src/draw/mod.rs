@@ -211,6 +211,7 @@ impl Scenario {
             fates: Vec::new(),
             buggify,
             knobs,
+            branch: None,
             core,
             restart_us,
             client_timeout_ms,

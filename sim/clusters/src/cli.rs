@@ -10,7 +10,6 @@ use commands::files;
 use scenarios::file::parse_duration;
 use sim_core::command::{Adapter, Branching, Choices, CommandLine, Flag, Subjects, Why};
 use sim_core::hardware::faults::{Selection, names};
-use sim_core::saved::Saved;
 use sim_core::{System, program};
 
 use crate::cluster::DURATIONS_US;
@@ -19,7 +18,7 @@ use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::site::{self, Site};
 use crate::system::{Overrides, Programs};
-use crate::{NAME, file, page, postgres, why, worker};
+use crate::{file, page, postgres, why, worker};
 
 /// The hidden subcommands with which this program starts itself.
 pub(crate) const WORKER_COMMAND: &str = "cluster-worker";
@@ -143,25 +142,6 @@ pub fn run_as_helper() -> Option<ExitCode> {
         _ => return None,
     };
     Some(code.into())
-}
-
-/// Whether the command line of this process is one for [`main`]: it names the scenario file, a trace or the results of a
-/// cluster of programs. Pipes are not looked into, because they can be read only once.
-pub fn is_meant() -> bool {
-    let arguments = arguments();
-    let read = |word: &str| Path::new(word).is_file().then(|| Saved::read(word.as_ref()).ok()).flatten();
-    let words = arguments.iter().take_while(|word| *word != "--");
-    let mut words = words.flat_map(|word| word.splitn(if word.starts_with("--") { 2 } else { 1 }, '='));
-    match arguments.first().map(String::as_str) {
-        Some(WORKER_COMMAND | CLIENT_COMMAND) => true,
-        Some("merge" | "replay" | "shrink" | "show" | "report" | "why" | "verify") => {
-            words.filter_map(read).any(|file| file.system() == NAME)
-        }
-        _ => words
-            .find(|word| *word == "--scenario")
-            .and_then(|_| read(words.next()?))
-            .is_some_and(|file| file::is_cluster(file.json())),
-    }
 }
 
 /// Runs the command line of this process, which must have no other thread yet.

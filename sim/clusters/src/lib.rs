@@ -42,7 +42,7 @@ mod why;
 mod worker;
 mod workers;
 
-pub use cli::{adapter, is_meant, main, run_as_helper};
+pub use cli::{adapter, main, run_as_helper};
 pub use postgres::on_postgres;
 pub use race::export;
 

@@ -8,6 +8,7 @@ use std::cell::Cell;
 use std::fmt;
 
 use engine_base::probe::{PROBES, Probe};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -17,7 +18,7 @@ use crate::overlaps::Overlaps;
 /// The probe of planted bugs. A real bug has none, so no search may aim at it.
 pub const PLANTED: &str = "a planted bug acted";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Branch {
@@ -30,14 +31,14 @@ pub struct Branch {
     pub crash: Option<Crash>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Crash {
     Kill,
     PowerLoss,
 }
 
-/// A hash of the name, because faults are `Copy` and knobs are numbers. Traces store it. It is never 0.
+/// A hash of the name, because faults are `Copy`. Traces store it. It is never 0.
 pub fn probe_id(name: &str) -> u32 {
     (xxh3_64(name.as_bytes()) as u32).max(1)
 }

@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use commands::files;
 use serde::Deserialize;
 
-/// The system of files and commands that name none. It was the only one at first, and older programs still read its
-/// files.
+/// The system of stored files that name none: traces up to format 3, and the results of their sweeps.
 pub const UNNAMED: &str = "cluster";
 
 #[derive(Debug)]
@@ -44,11 +43,6 @@ impl Saved {
         }
         serde_json::from_slice(self.json()).map_or_else(|_| UNNAMED.into(), |Header { system }| system)
     }
-}
-
-/// The field `system` for a file of this system.
-pub(crate) fn field(system: &str) -> Option<String> {
-    (system != UNNAMED).then(|| system.to_string())
 }
 
 /// Checks that the field `system` of a file names the expected system.

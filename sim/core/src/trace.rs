@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use commands::files;
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::neighbours::NeighbourCounts;
 use crate::saved::{self, Saved};
@@ -17,7 +17,7 @@ use crate::{System, digest, program};
 
 /// A scenario, and how its run ended.
 #[derive(Clone, Debug, PartialEq, JsonSchema)]
-#[schemars(rename = "Trace", bound = "S::Scenario: JsonSchema", deny_unknown_fields, transform = allow_neighbours)]
+#[schemars(rename = "Trace", bound = "S::Scenario: JsonSchema", deny_unknown_fields, transform = add_stored_fields)]
 pub struct Trace<S: System> {
     /// The version of this format.
     pub format: u32,
@@ -34,10 +34,12 @@ pub struct Trace<S: System> {
     pub scenario: S::Scenario,
 }
 
-fn allow_neighbours(schema: &mut schemars::Schema) {
+fn add_stored_fields(schema: &mut schemars::Schema) {
     let description = "How many neighbours failed at that revision. `shrink` and `verify --record` write it.";
     let properties = schema.get_mut("properties").expect("a trace has fields");
     properties["neighbours"] = serde_json::json!({ "description": description, "type": "object" });
+    properties["system"] =
+        serde_json::json!({ "description": "The system that plays the scenario.", "type": "string" });
 }
 
 /// How many neighbours failed when a trace was written. All counts are 0 if none were played.
@@ -51,7 +53,7 @@ pub(crate) fn neighbours(file: &Saved) -> NeighbourCounts {
 #[serde(deny_unknown_fields, expecting = "struct Trace")]
 struct Stored<Scenario> {
     format: u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     system: Option<String>,
     revision: String,
     outcome: Verdict,
@@ -74,15 +76,6 @@ impl<Scenario: Serialize> Stored<Scenario> {
 impl<S: System> Serialize for Trace<S> {
     fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
         self.stored(None).serialize(serializer)
-    }
-}
-
-impl<'de, S: System> Deserialize<'de> for Trace<S> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Stored { format, system, revision, outcome, digest, digest_version, scenario, .. } =
-            Stored::deserialize(deserializer)?;
-        saved::check_field(system.as_deref(), S::NAME)?;
-        Ok(Self { format, revision, outcome, digest, digest_version, scenario })
     }
 }
 
@@ -178,7 +171,7 @@ impl<S: System> Trace<S> {
         if format > S::FORMAT {
             return Err(Error::TooNew { path: path.into(), format });
         }
-        let trace: Self = if format == S::FORMAT {
+        let stored: Stored<S::Scenario> = if format == S::FORMAT {
             serde_json::from_slice(json).map_err(malformed)?
         } else {
             let mut value: serde_json::Value = serde_json::from_slice(json).map_err(malformed)?;
@@ -186,8 +179,9 @@ impl<S: System> Trace<S> {
             // `from_value` would compile the readers of all workloads and faults a second time.
             serde_json::from_slice(value.to_string().as_bytes()).map_err(|error| malformed(without_position(&error)))?
         };
-        S::validate(&trace.scenario).map_err(|reason| Error::Invalid { path: path.into(), reason })?;
-        Ok(trace)
+        let Stored { format, revision, outcome, digest, digest_version, scenario, .. } = stored;
+        S::validate(&scenario).map_err(|reason| Error::Invalid { path: path.into(), reason })?;
+        Ok(Self { format, revision, outcome, digest, digest_version, scenario })
     }
 
     /// Writes the trace, and creates missing directories. The file appears complete or not at all.
@@ -207,7 +201,7 @@ impl<S: System> Trace<S> {
     fn stored(&self, neighbours: Option<NeighbourCounts>) -> Stored<&S::Scenario> {
         Stored {
             format: self.format,
-            system: saved::field(S::NAME),
+            system: Some(S::NAME.into()),
             revision: self.revision.clone(),
             outcome: self.outcome.clone(),
             digest: self.digest.clone(),

@@ -9,11 +9,11 @@ use std::time::Duration;
 use anyhow::Context;
 use scenarios::Scenario;
 use serde::{Deserialize, Serialize};
-use sim::guided::{self, corpus};
-use sim::shrink::{self, shrink};
+use sim::run::verdict::Verdict;
+use sim::search::guided::{self, corpus};
+use sim::search::shrink::{self, shrink};
 use sim::systems::Servers;
 use sim::trace::Trace;
-use sim::verdict::Verdict;
 use sim::{inspect, systems};
 use sim_core::{System as _, Universe};
 

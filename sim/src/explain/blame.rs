@@ -16,10 +16,10 @@ use serde::Serialize;
 use crate::explain::last_steps::last_steps;
 use crate::explain::names::mentions;
 use crate::explain::narrate::{moment, sentence};
-use crate::orrery::caption::entries;
-use crate::orrery::places;
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
+use crate::universe::orrery::caption::entries;
+use crate::universe::orrery::places;
 
 /// How many wrongly decided operations are blamed if none of them is related to the evidence.
 const FEW_WRONG: usize = 3;

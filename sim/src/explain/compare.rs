@@ -16,8 +16,8 @@ use similar::{Algorithm, ChangeTag, DiffOp, capture_diff_slices};
 use crate::explain::html::{Comparison, Fate};
 use crate::explain::names::operations;
 use crate::explain::narrate::{Account, moment, sentence};
-use crate::orrery::caption::{COMMITS, Caption, plain};
 use crate::run::film::{Event, What};
+use crate::universe::orrery::caption::{COMMITS, Caption, plain};
 
 /// How many beats are shown before each difference.
 const BEFORE: usize = 4;

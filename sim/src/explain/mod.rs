@@ -1,4 +1,4 @@
-//! Explains runs to people: as text ([`narrate`], [`inspect`]), as an HTML page ([`html`]), and by comparisons with
+//! Explains runs to people: as text ([`narrate`]), as an HTML page ([`html`]), and by comparisons with
 //! similar runs that pass.
 
 mod blame;
@@ -18,5 +18,3 @@ pub(crate) mod race;
 pub(crate) mod recording;
 mod statements;
 pub(crate) mod text;
-
-pub use crate::inspect;

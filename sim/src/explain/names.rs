@@ -13,9 +13,9 @@ use checkers::history::Invocation;
 use scenarios::{Observation, Told};
 
 use crate::explain::narrate::moment;
-use crate::orrery::caption::transactions;
 use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
+use crate::universe::orrery::caption::transactions;
 
 #[derive(Clone, Debug, Default)]
 pub struct Names {

@@ -302,6 +302,7 @@ pub(crate) fn sentence(event: &Event) -> Option<String> {
             let time = if *count == 1 { "for the first time".to_string() } else { format!("{count} times so far") };
             format!("{node}, {time}: {name}")
         }
+        What::Peace => "the faults have stopped".to_string(),
         What::Note { text } => text.clone(),
         What::Mistake { text, .. } => format!("{node} {text}"),
         What::Violation { text } => format!("violation: {text}"),

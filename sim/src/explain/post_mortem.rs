@@ -19,7 +19,7 @@ use crate::explain::recording::Recording;
 use crate::host::{WallClock, interrupt};
 use crate::play::{play, watch};
 use crate::run::Cluster;
-use crate::run::film::{Event, FAULTS_STOPPED, What};
+use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::universe::Watch;
 
@@ -105,8 +105,7 @@ fn is_echo(what: &What) -> bool {
 }
 
 fn phases(film: &[Event]) -> Vec<(u64, String)> {
-    // Only this note marks the end of the faults in the film.
-    let peace = film.iter().find(|e| matches!(&e.what, What::Note { text } if text == FAULTS_STOPPED));
+    let peace = film.iter().find(|event| event.what == What::Peace);
     let peace = peace.map(|event| (event.at_ns, "liveness".to_string()));
     [(0, "safety".to_string())].into_iter().chain(peace).collect()
 }

@@ -6,10 +6,10 @@ use scenarios::file::Replica;
 
 use crate::explain::narrate::Account;
 use crate::explain::race;
-use crate::orrery::{Orrery, still};
 use crate::play::{Footage, halt, watch};
 use crate::run::report::Report;
 use crate::run::verdict::Verdict;
+use crate::universe::orrery::still;
 use crate::universe::{Universe, Watch};
 
 pub(crate) struct Recording {
@@ -43,7 +43,7 @@ impl Recording {
 
     /// Plays the run again up to the end of the step with this event of the film, and looks at the universe. The run is then
     /// dropped, so nothing that `look` does can change it.
-    pub fn look<T: Send>(&self, place: usize, look: impl Fn(&Universe<Orrery>) -> T + Sync) -> Result<T, String> {
+    pub fn look<T: Send>(&self, place: usize, look: impl Fn(&Universe) -> T + Sync) -> Result<T, String> {
         let steps = self.footage.steps[place];
         // The last step of a run does not end if it panics, and leaves nothing to look at if it does not.
         let seen = halt(&self.scenario, steps, &look).or_else(|| halt(&self.scenario, steps.saturating_sub(1), &look));

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use scenarios::Told;
 
 use crate::explain::names::operations;
-use crate::orrery::caption::Caption;
 use crate::run::film::{Event, What};
+use crate::universe::orrery::caption::Caption;
 
 /// Fills in the text of operations that have none. In the film, operations must have their names already.
 pub fn fill(told: &mut [Told], film: &[Event]) {

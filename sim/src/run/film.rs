@@ -8,11 +8,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The version of the film format.
-pub const FORMAT: u32 = 2;
-
-/// The note that ends the phase of faults. [`What`] is a released type, so it cannot get a variant for that.
-pub(crate) const FAULTS_STOPPED: &str = "the faults have stopped";
+/// The version of the film format. Format 2 has a note in place of [`What::Peace`].
+pub const FORMAT: u32 = 3;
+/// The oldest format that can be read.
+pub(crate) const OLDEST_FORMAT: u32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
@@ -126,6 +125,8 @@ pub enum What {
     Pauses,
     /// The node continues.
     Resumes,
+    /// The faults have stopped.
+    Peace,
     /// A scheduled fault happens.
     Fault {
         kind: String,
@@ -202,6 +203,7 @@ impl fmt::Display for What {
             Self::Applies { index, entry, ruling, .. } => write!(f, "applies entry {index}, {entry}: {ruling}"),
             Self::Pauses => write!(f, "is paused"),
             Self::Resumes => write!(f, "is resumed"),
+            Self::Peace => write!(f, "the faults have stopped"),
             Self::Fault { text, .. } => write!(f, "fault: {text}"),
             Self::Disk { text } => write!(f, "disk: {text}"),
             Self::Probe { name, count: 1 } => write!(f, "passes a probe for the first time: {name}"),

@@ -11,14 +11,25 @@ pub fn migrate(trace: &mut Value, format: u32) {
     if format < 2 {
         to_2(trace);
     }
-    if format < 3 {
-        to_3(trace);
-    }
+    // Format 3 only adds workloads, and formats 4 and 5 are those of other systems.
+    to_6(trace);
 }
 
-/// Format 3 only adds workloads.
-fn to_3(trace: &mut Value) {
-    trace["format"] = json!(3);
+/// Format 6 names its system, and has a field for the branch, which was stored as four knobs.
+fn to_6(trace: &mut Value) {
+    trace["format"] = json!(6);
+    let Some(knobs) = trace.pointer_mut("/scenario/knobs").and_then(Value::as_object_mut) else { return };
+    let [probe, earlier_passes, seed, crash] = ["probe", "earlier_passes", "seed", "crash"]
+        .map(|name| knobs.remove(&format!("branch.{name}")).unwrap_or(json!(0)));
+    let crash = match crash.as_u64() {
+        Some(1) => json!("kill"),
+        Some(2) => json!("power_loss"),
+        _ => Value::Null,
+    };
+    if probe != 0 {
+        trace["scenario"]["branch"] =
+            json!({"probe": probe, "earlier_passes": earlier_passes, "seed": seed, "crash": crash});
+    }
 }
 
 /// Format 2 adds faults that wait for an event instead of a time, and options for what was fixed before, such as the

@@ -35,19 +35,12 @@ const BY_EFFECT: [&str; 14] = [
 /// Everything that can be counted as a fault.
 pub fn countable() -> impl Iterator<Item = &'static str> {
     let others = FaultKind::NAMES.into_iter().filter(|name| !FAULTS.contains(name) && !BY_EFFECT.contains(name));
-    // The length of `FAULTS` is part of its released type.
-    FAULTS.into_iter().chain(others).chain([
-        "message corrupted",
-        "message dropped by a full link",
-        "stop on old version",
-        "clean stop",
-        "old block shown",
-        "dropped page evicted",
-    ])
+    FAULTS.iter().copied().chain(others)
 }
 
 /// The names of faults and of what nodes do about them, as they are counted. See also [`countable`].
-pub const FAULTS: [&str; 56] = [
+const FAULTS: &[&str] = &[
+    "clean stop",
     "clock jump ahead",
     "clock jump back",
     "crash loop",
@@ -57,6 +50,7 @@ pub const FAULTS: [&str; 56] = [
     "disk full",
     "disk stall",
     "disk wiped",
+    "dropped page evicted",
     "heal",
     "held back by the atlas",
     "latency spike",
@@ -64,8 +58,10 @@ pub const FAULTS: [&str; 56] = [
     "log rotten",
     "log sector lost",
     "log write misdirected",
+    "message corrupted",
     "message cut off",
     "message delayed",
+    "message dropped by a full link",
     "message duplicated",
     "message lost",
     "message of a kind lost",
@@ -74,6 +70,7 @@ pub const FAULTS: [&str; 56] = [
     "misdirected read",
     "no space",
     "node gone for good",
+    "old block shown",
     "older image",
     "pages dropped by a failed sync",
     "partition bridge",
@@ -95,6 +92,7 @@ pub const FAULTS: [&str; 56] = [
     "slow disk operation",
     "stop on damage",
     "stop on disk error",
+    "stop on old version",
     "store rebuilt",
     "store rotten",
     "store sector lost",

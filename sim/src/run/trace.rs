@@ -3,7 +3,7 @@
 use crate::run::Cluster;
 
 /// The newest format that this version can read. It writes the same.
-pub const FORMAT: u32 = 3;
+pub const FORMAT: u32 = 6;
 
 /// A scenario, and how its run ended.
 pub type Trace = sim_core::trace::Trace<Cluster>;

@@ -18,7 +18,7 @@ use super::source::Source;
 use crate::explain::plain;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
-use crate::orrery::{NodeDisk, encryption};
+use crate::universe::orrery::{NodeDisk, encryption};
 
 /// How many other seeds shrinking tries, once a scenario is small.
 const OTHER_SEEDS: usize = 24;

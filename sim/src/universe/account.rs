@@ -7,7 +7,6 @@ use scenarios::{Recorder, Scenario};
 use sim_core::report::disk_faults;
 
 use super::phases::{Played, Record};
-use super::system::System;
 use super::{Universe, tasks, translate};
 use crate::hardware::disk;
 use crate::run::remarks::{DELAYED, Remarks};
@@ -20,7 +19,7 @@ const LOCK_WAIT: &str = "caveat: a statement waited for a lock and then ran agai
 const CONCURRENT_INDEX: &str = "caveat: CREATE INDEX CONCURRENTLY ran without waiting for older snapshots, as PostgreSQL \
     would. It could deadlock there: add --on postgres";
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Sums up the run.
     pub(super) fn account(&self, outcome: Verdict, mut record: Record) -> Played {
         let stats = record.merge().stats();

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use scenarios::{MessageKind, knobs};
 
-use super::system::{Input, Output, Role, Status, System, Witness as _};
+use super::orrery::{OrreryNode, OrreryWitness, Packet};
+use super::turn::{Input, Output, Role, Status};
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Delivery, Partition, Sent, Shape};
 use crate::run::film::{Event, What};
 
-pub struct Camera<S: System> {
+pub struct Camera {
     events: Vec<Event>,
     /// For each event: the [step](tasks::steps) in which it happened.
     steps: Vec<u64>,
@@ -26,10 +27,10 @@ pub struct Camera<S: System> {
     roles: Vec<(&'static str, u64)>,
     /// How often each probe had been passed when `film_probes` was last called.
     probes: BTreeMap<&'static str, u64>,
-    witness: S::Witness,
+    witness: OrreryWitness,
 }
 
-impl<S: System> Camera<S> {
+impl Camera {
     pub fn new(nodes: u8) -> Self {
         // Nodes are numbered from 1.
         let places = usize::from(nodes) + 1;
@@ -42,7 +43,7 @@ impl<S: System> Camera<S> {
             logs: vec![[0; 4]; places],
             roles: vec![("", 0); places],
             probes: BTreeMap::new(),
-            witness: without_step_checks(|| S::Witness::new(nodes)),
+            witness: without_step_checks(|| OrreryWitness::new(nodes)),
         }
     }
 
@@ -100,7 +101,7 @@ fn log(node: Option<u8>, what: &What) {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     pub fn is_filmed(&self) -> bool {
         self.filmed
     }
@@ -120,7 +121,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Films what the witness says about a node.
-    fn film_witness(&self, node: u8, say: impl FnOnce(&mut S::Witness) -> Vec<What>) {
+    fn film_witness(&self, node: u8, say: impl FnOnce(&mut OrreryWitness) -> Vec<What>) {
         if !self.filmed {
             return;
         }
@@ -173,7 +174,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A node has recovered from its disk.
-    pub fn film_opened(&self, id: u8, node: &S::Node) {
+    pub fn film_opened(&self, id: u8, node: &OrreryNode) {
         self.film_witness(id, |witness| witness.opened(node, self.node(id)));
     }
 
@@ -183,7 +184,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A node is about to take an input.
-    pub fn film_input(&self, node: &S::Node, input: &Input<S::Packet>) {
+    pub fn film_input(&self, node: &OrreryNode, input: &Input) {
         if !self.filmed {
             return;
         }
@@ -193,17 +194,17 @@ impl<S: System> Universe<S> {
     }
 
     /// A node is about to write what must be durable.
-    pub fn film_write(&self, id: u8, node: &S::Node) {
+    pub fn film_write(&self, id: u8, node: &OrreryNode) {
         self.film_witness(id, |witness| witness.writes(node));
     }
 
     /// A node has ended a turn.
-    pub fn film_turn(&self, id: u8, node: &S::Node, output: &Output<S::Packet>) {
+    pub fn film_turn(&self, id: u8, node: &OrreryNode, output: &Output) {
         self.film_witness(id, |witness| witness.turns(node, output, self.node(id)));
     }
 
     /// A node has applied the log entries of `output`.
-    pub fn film_applied(&self, id: u8, node: &S::Node, output: &Output<S::Packet>) {
+    pub fn film_applied(&self, id: u8, node: &OrreryNode, output: &Output) {
         self.film_witness(id, |witness| witness.applies(node, output, self.node(id)));
     }
 
@@ -215,7 +216,7 @@ impl<S: System> Universe<S> {
     }
 
     /// The content of a packet in words. Films the mistakes in it at once. Empty if the run is not filmed.
-    pub fn packet_words(&self, from: Address, packet: &S::Packet) -> String {
+    pub fn packet_words(&self, from: Address, packet: &Packet) -> String {
         let mut text = String::new();
         let (id, slot) = match from {
             Address::Node(id) => (id, Some(self.node(id))),
@@ -240,7 +241,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A message has arrived, or a partition has blocked it on the way.
-    pub fn film_arrival(&self, delivery: &Delivery<S::Packet>, blocked: Option<Shape>) {
+    pub fn film_arrival(&self, delivery: &Delivery<Packet>, blocked: Option<Shape>) {
         let mut camera = self.camera.borrow_mut();
         let Some(camera) = &mut *camera else { return };
         let Delivery { to, message, number, .. } = delivery;

@@ -19,7 +19,7 @@ use std::rc::Rc;
 
 use scenarios::{Client as _, NextStep, Recorder, Setup, SetupError, run_paced_client, run_write};
 
-use super::system::System;
+use super::orrery::{AnyClient, Orrery};
 use super::{Universe, tasks};
 
 /// The client that sends the trial write.
@@ -73,7 +73,7 @@ impl Drop for Kept {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Runs the clients under faults, ends the faults, and lets the clients finish. Stops at a violation.
     /// Fails if the trial write gets a wrong answer.
     pub(super) async fn run_clients(
@@ -113,7 +113,7 @@ impl<S: System> Universe<S> {
             return Ok(());
         }
         trial_write.set(TrialWrite::Pending);
-        let mut client = S::connect(Rc::clone(self), TRIAL_CLIENT);
+        let mut client = Orrery::connect(Rc::clone(self), TRIAL_CLIENT);
         let written = tasks::before(end_ns, pin!(run_write(&mut client))).await;
         trial_write.set(TrialWrite::Ended);
         written.unwrap_or(Ok(()))
@@ -126,8 +126,8 @@ impl<S: System> Universe<S> {
 
     async fn run_client(self: Rc<Self>, position: usize, setup: Setup, mut kept: Kept) {
         let program = &self.scenario.clients[position];
-        let mut client = S::connect(Rc::clone(&self), program.id);
-        let think = async |client: &mut S::Client, next| self.think(client, next, program.steps.len()).await;
+        let mut client = Orrery::connect(Rc::clone(&self), program.id);
+        let think = async |client: &mut AnyClient, next| self.think(client, next, program.steps.len()).await;
         run_paced_client(&self.scenario, program, setup, &mut client, &mut kept.recorder, think).await;
         // The record must be kept before the client counts as finished.
         drop(kept);
@@ -136,7 +136,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Waits until a client with a program of so many `steps` may take the next one. Stops it if it need not repeat any.
-    async fn think(&self, client: &mut S::Client, next: NextStep, steps: usize) -> ControlFlow<()> {
+    async fn think(&self, client: &mut AnyClient, next: NextStep, steps: usize) -> ControlFlow<()> {
         let Clients { waiting, has_commit, trial_write, .. } = &self.clients;
         has_commit.set(has_commit.get() || next.has_committed);
         if next.is_repetition && (has_commit.get() || steps < LEAST_STEPS) {

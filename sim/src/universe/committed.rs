@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use scenarios::file::{self, Coverage, Logged, Objection, ObjectionKind};
 use scenarios::{Recorder, Scenario, When};
 
-use super::system::{Node as _, System};
+use super::orrery::OrreryNode;
 use super::{Universe, tasks};
 use crate::run::verdict::{Finding, Verdict};
 
@@ -38,9 +38,9 @@ impl Committed {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Takes the entries that a node is the first to know as committed.
-    pub(super) fn follow_commits(&self, node: &S::Node, commit: u64) {
+    pub(super) fn follow_commits(&self, node: &OrreryNode, commit: u64) {
         let Committed { is_kept, base, log, highest, of_clients, is_awaited } = &self.committed;
         if *is_kept {
             highest.set(highest.get().max(commit));

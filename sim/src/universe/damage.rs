@@ -17,19 +17,20 @@ use scenarios::{Damage, Mode, Target};
 
 use super::Universe;
 use super::operator::is_majority;
+use super::orrery::Orrery;
 use super::record::Occurrence;
-use super::system::{Repair, System};
+use super::turn::Repair;
 
 /// In the unrestricted mode, how many log entries the clients can write before all disks may be damaged.
 const WRITTEN: u64 = 25;
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Damages a file of a node, unless the atlas blocks that.
     pub fn damage(&self, node: u8, file: Target, damage: Damage, permille: u32) {
         let slot = self.node(node);
         let mut files = slot.disk.files();
-        files.retain(|(path, _)| S::belongs_to(file, path));
-        let path = files.get(permille as usize % files.len().max(1)).map_or(S::path(file), |(path, _)| path);
+        files.retain(|(path, _)| Orrery::belongs_to(file, path));
+        let path = files.get(permille as usize % files.len().max(1)).map_or(Orrery::path(file), |(path, _)| path);
         // Rot at the end of the log looks like a torn write. A sector that cannot be read is always noticed.
         let silent = match damage {
             Damage::Rot => !slot.disk.is_sealed_at(path, permille),

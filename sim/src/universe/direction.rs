@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use scenarios::FaultKind;
 
-use super::system::System;
+use super::orrery::OrreryNode;
 use super::{Universe, tasks};
 use crate::hardware::draw::{Dice, Draw as _, below};
 
@@ -20,12 +20,12 @@ const OMITTED: u64 = 4;
 const MOST_DELAY_US: u64 = 50_000;
 
 /// What happens to a run after some steps.
-pub(crate) enum Direction<'a, S: System> {
+pub(crate) enum Direction<'a> {
     Through,
     /// The run ends there, after a look at the universe.
     Halt {
         steps: u64,
-        look: &'a mut dyn FnMut(&Universe<S>),
+        look: &'a mut dyn FnMut(&Universe),
     },
     /// From there on, this seed decides the random choices.
     Branch {
@@ -34,7 +34,7 @@ pub(crate) enum Direction<'a, S: System> {
     },
 }
 
-impl<S: System> Direction<'_, S> {
+impl Direction<'_> {
     pub(super) fn steps(&self) -> u64 {
         match *self {
             Self::Through => u64::MAX,
@@ -44,7 +44,7 @@ impl<S: System> Direction<'_, S> {
     }
 
     /// Returns whether the run goes on.
-    pub(super) fn follow(self, universe: &Universe<S>) -> bool {
+    pub(super) fn follow(self, universe: &Universe) -> bool {
         match self {
             Self::Through => {}
             Self::Halt { look, .. } => {
@@ -57,9 +57,9 @@ impl<S: System> Direction<'_, S> {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// The running process of a node, if it has recovered.
-    pub(crate) fn process(&self, id: u8) -> Option<Rc<RefCell<S::Node>>> {
+    pub(crate) fn process(&self, id: u8) -> Option<Rc<RefCell<OrreryNode>>> {
         self.processes[usize::from(id) - 1].borrow().upgrade().filter(|_| self.node(id).up.get())
     }
 

@@ -5,7 +5,6 @@ use std::cell::{Cell, RefCell};
 use scenarios::MessageKind;
 
 use super::record::address;
-use super::system::System;
 use super::{Universe, tasks};
 use crate::hardware::draw::{Dice, chance};
 use crate::hardware::network::Address;
@@ -24,7 +23,7 @@ impl Episodes {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Loses messages of a kind, at a rate in parts per million, until a time in nanoseconds.
     pub fn begin_losing(&self, kind: MessageKind, ppm: u32, until: u64) {
         self.episodes.losing.borrow_mut().push((kind, ppm, until));

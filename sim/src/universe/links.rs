@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::system::{Packet as _, System};
+use super::orrery::Packet;
 use super::{Universe, tasks};
 use crate::hardware::draw::{Dice, below, chance};
 use crate::hardware::network::Address;
@@ -21,9 +21,9 @@ pub(super) struct BadLinks {
     pub busy_ns: BTreeMap<(u8, u8), u64>,
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// When a packet enters the ordinary network. `None` if it is dropped.
-    pub(super) fn departure_ns(&self, from: Address, to: Address, packet: &mut S::Packet) -> Option<u64> {
+    pub(super) fn departure_ns(&self, from: Address, to: Address, packet: &mut Packet) -> Option<u64> {
         let (now, mut all) = (tasks::now_ns(), self.bad_links.borrow_mut());
         all.retain(|links| links.until_ns > now);
         let (Address::Node(from), Address::Node(to)) = (from, to) else { return Some(now) };
@@ -42,9 +42,9 @@ impl<S: System> Universe<S> {
             self.count("message corrupted");
             let bit = below(&mut dice, bytes.len() as u64 * 8) as usize;
             bytes[bit / 8] ^= 1 << (bit % 8);
-            *packet = S::Packet::decode(&bytes)?;
+            *packet = Packet::decode(&bytes)?;
         } else {
-            *packet = S::Packet::decode(&bytes).expect("an intact message decodes");
+            *packet = Packet::decode(&bytes).expect("an intact message decodes");
         }
         Some(end + links.latency_us * 1_000)
     }

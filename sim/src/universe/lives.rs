@@ -10,7 +10,7 @@ use scenarios::streams::stream;
 use super::excuse::Excuse;
 use super::record::Occurrence;
 use super::signal::Signal;
-use super::system::{Gauge, Input, Status, System};
+use super::turn::{Gauge, Input, Status};
 use super::{Universe, tasks};
 use crate::hardware::clock::NodeClock;
 use crate::hardware::disk::SimDisk;
@@ -46,14 +46,14 @@ impl fmt::Display for Death {
 }
 
 /// What outlives the processes of a node: its disk, its clock, its inbox, and what the universe knows about it.
-pub struct Slot<P> {
+pub struct Slot {
     /// Each process gets a clone. A restart makes this handle valid again, but not the old clones.
     pub disk: SimDisk,
     pub(super) clock: Cell<NodeClock>,
     /// Wakes the task that sends ticks when the clock has jumped.
     pub(super) clock_signal: Signal,
     /// What has arrived and the process has not taken yet.
-    pub inbox: RefCell<VecDeque<Input<P>>>,
+    pub inbox: RefCell<VecDeque<Input>>,
     /// Wakes the process when `inbox` has something.
     pub signal: Signal,
     /// How many processes the node has had so far.
@@ -119,7 +119,7 @@ pub struct Slot<P> {
     pub applied: Cell<u64>,
 }
 
-impl<P> Slot<P> {
+impl Slot {
     pub(super) fn new(disk: SimDisk, clock: NodeClock) -> Self {
         Self {
             disk,
@@ -180,7 +180,7 @@ impl<P> Slot<P> {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Records that a process of a node starts. Returns its number, from 1.
     pub fn begin_life(&self, id: u8) -> u32 {
         let slot = self.node(id);

@@ -1,8 +1,8 @@
 //! A universe: one simulated run of a scenario, with its nodes, clients, network, disks and clocks.
 //!
 //! A universe runs on one thread in virtual time. Its clients and the processes of its nodes are tasks. All tasks
-//! share the state in [`Universe`], and report each event to [`Universe::record`]. The database is a [`System`]; the
-//! universe knows nothing else about it.
+//! share the state in [`Universe`], and report each event to [`Universe::record`]. The nodes and the clients
+//! themselves are in [`orrery`].
 
 mod account;
 mod branch;
@@ -17,6 +17,7 @@ mod links;
 mod lives;
 mod observe;
 mod operator;
+pub(crate) mod orrery;
 mod pace;
 mod phases;
 mod process;
@@ -25,14 +26,13 @@ mod reigns;
 mod rest;
 mod schedule;
 mod standstill;
-pub mod system;
 mod traffic;
 mod translate;
 mod trigger;
+pub(crate) mod turn;
 mod visitors;
 mod world;
 
-use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
@@ -59,6 +59,8 @@ use clients::Clients;
 use committed::Committed;
 use episode::Episodes;
 use operator::Operator;
+pub use orrery::Packet;
+use orrery::{Orrery, OrreryNode};
 use record::Occurrence;
 use reigns::Reigns;
 use schedule::Timeline;
@@ -70,26 +72,22 @@ pub(crate) use branch::branched;
 pub(crate) use direction::Direction;
 pub use lives::{Death, Slot};
 pub(crate) use phases::{FINAL_CLIENT, run_directed};
-pub use phases::{Played, run_on, wreck_of};
+pub(crate) use phases::{Played, wreck};
 pub use sim_core::tasks::here;
-pub use system::System;
 pub(crate) use tasks::now_ns;
-
-// Earlier releases had these here.
-pub use crate::orrery::{Packet, run, wreck};
 
 /// The simulator's own clients have the id 0, or one from here on.
 pub(crate) const FIRST_OWN_CLIENT: u32 = 9_000;
 
 /// The state that all tasks of a run share. The tasks run on one thread, so cells are enough.
-pub struct Universe<S: System> {
+pub struct Universe {
     pub scenario: Rc<Scenario>,
-    pub network: RefCell<Network<S::Packet>>,
-    pub system: S,
+    pub network: RefCell<Network<Packet>>,
+    pub system: Orrery,
     /// By id - 1.
-    nodes: Vec<Slot<S::Packet>>,
+    nodes: Vec<Slot>,
     /// By id - 1: the last process of each node, which its task owns.
-    processes: Vec<RefCell<Weak<RefCell<S::Node>>>>,
+    processes: Vec<RefCell<Weak<RefCell<OrreryNode>>>>,
     committed: Committed,
     clients: Clients,
     visitors: Visitors,
@@ -100,7 +98,7 @@ pub struct Universe<S: System> {
     /// The quorum until the members change.
     quorum: usize,
     /// By client id.
-    mailboxes: RefCell<BTreeMap<u32, Mailbox<S::Packet>>>,
+    mailboxes: RefCell<BTreeMap<u32, Mailbox>>,
     /// Wakes the task that delivers messages when the next arrival has changed.
     sent: Signal,
     digest: RefCell<Digest>,
@@ -113,7 +111,7 @@ pub struct Universe<S: System> {
     violation: RefCell<Option<Finding>>,
     /// Wakes the current phase when a violation was found or a client is done.
     found: Signal,
-    timeline: Timeline<S>,
+    timeline: Timeline,
     triggers: Triggers,
     episodes: Episodes,
     reigns: Reigns,
@@ -142,7 +140,7 @@ pub struct Universe<S: System> {
     /// The times of commits, if nodes are told the time.
     pub stamps: RefCell<Vec<Stamp>>,
     /// `None` if the run is not filmed.
-    camera: RefCell<Option<Camera<S>>>,
+    camera: RefCell<Option<Camera>>,
     /// How often each kind of fault happened.
     pub faults: RefCell<BTreeMap<&'static str, u64>>,
 }
@@ -163,14 +161,14 @@ struct Rescued {
 
 thread_local! {
     /// The universe of this thread, for those who have no reference to it, such as a restart or what examines a panic.
-    static UNIVERSE: RefCell<Option<Rc<dyn Any>>> = const { RefCell::new(None) };
+    static UNIVERSE: RefCell<Option<Rc<Universe>>> = const { RefCell::new(None) };
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Creates the universe of this thread and starts its nodes.
     fn begin(scenario: Rc<Scenario>, watch: Watch) -> Rc<Self> {
         let seed = scenario.seed;
-        let system = S::new(Rc::clone(&scenario));
+        let system = Orrery::new(Rc::clone(&scenario));
         let nodes = (1..=scenario.nodes)
             .map(|id| {
                 let clock = scenario.clocks[usize::from(id) - 1];
@@ -197,7 +195,7 @@ impl<S: System> Universe<S> {
             committed: Committed::new(&scenario, filmed),
             visitors: Visitors::default(),
             branch: RefCell::default(),
-            pending_branch: branch::pending(seed),
+            pending_branch: PendingBranch::new(scenario.branch, seed),
             quorum: (usize::from(scenario.nodes) - scenario.joiners().len()) / 2 + 1,
             mailboxes: RefCell::default(),
             sent: Signal::default(),
@@ -230,7 +228,7 @@ impl<S: System> Universe<S> {
             faults: RefCell::default(),
             scenario,
         });
-        UNIVERSE.set(Some(Rc::clone(&universe) as Rc<dyn Any>));
+        UNIVERSE.set(Some(Rc::clone(&universe)));
         if universe.scenario.starts_with_files() {
             universe.observe_earlier_files();
         }
@@ -257,7 +255,7 @@ impl<S: System> Universe<S> {
         UNIVERSE.with(|universe| {
             // The panic may have left any cell borrowed. What cannot be borrowed is left out.
             let universe = universe.try_borrow().ok()?;
-            let universe = universe.as_ref()?.downcast_ref::<Self>()?;
+            let universe = universe.as_ref()?;
             let events = universe.digest.try_borrow().map_or(0, |digest| digest.events());
             let (last_ns, node) = (universe.last_ns.get(), universe.acting.get());
             let camera = universe.camera.try_borrow_mut().ok().and_then(|mut camera| camera.take());
@@ -268,12 +266,11 @@ impl<S: System> Universe<S> {
     }
 
     fn current() -> Rc<Self> {
-        let universe = UNIVERSE.with_borrow(|universe| universe.clone().expect("a process runs in a universe"));
-        universe.downcast().expect("a thread plays one system")
+        UNIVERSE.with_borrow(|universe| universe.clone().expect("a process runs in a universe"))
     }
 
     /// Ids start at 1.
-    pub fn node(&self, id: u8) -> &Slot<S::Packet> {
+    pub fn node(&self, id: u8) -> &Slot {
         &self.nodes[usize::from(id) - 1]
     }
 

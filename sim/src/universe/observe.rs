@@ -7,12 +7,13 @@ use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{MessageKind, Target, When};
 
+use super::orrery::{Orrery, OrreryNode};
 use super::record::Occurrence;
-use super::system::{Input, Node as _, Output, Packet as _, Repair, Role, Status, System};
+use super::turn::{Input, Output, Repair, Role, Status};
 use super::{Universe, tasks};
 use crate::hardware::disk::{DiskOptions, SimDisk};
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Tells the monitor that the log with which all nodes start is committed.
     pub(super) fn observe_earlier_files(&self) {
         if let Some((last, term)) =
@@ -48,7 +49,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A node is about to take an input.
-    pub fn observe_input(&self, id: u8, node: &S::Node, input: &Input<S::Packet>) {
+    pub fn observe_input(&self, id: u8, node: &OrreryNode, input: &Input) {
         self.film_input(node, input);
         match input {
             Input::Tick => self.monitor.borrow_mut().ticked(usize::from(id)),
@@ -73,7 +74,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A node has recovered from its disk. `silent` says that the disk may be an older image.
-    pub fn observe_restart(&self, id: u8, node: &S::Node, silent: bool) {
+    pub fn observe_restart(&self, id: u8, node: &OrreryNode, silent: bool) {
         self.film_opened(id, node);
         let status = node.status();
         let mut monitor = self.monitor.borrow_mut();
@@ -110,7 +111,7 @@ impl<S: System> Universe<S> {
 
     /// A node is about to write log entries. It can lose power on the way, and then may have the old entries or the new
     /// ones.
-    pub fn observe_write(&self, id: u8, node: &S::Node) {
+    pub fn observe_write(&self, id: u8, node: &OrreryNode) {
         self.film_write(id, node);
         if let Some(first) = node.unpersisted() {
             self.monitor.borrow_mut().overwriting(usize::from(id), first);
@@ -127,7 +128,7 @@ impl<S: System> Universe<S> {
     }
 
     /// A node has ended a turn. It will send `output` when its disk is done.
-    pub fn observe(&self, id: u8, node: &S::Node, output: &Output<S::Packet>) {
+    pub fn observe(&self, id: u8, node: &OrreryNode, output: &Output) {
         self.film_turn(id, node, output);
         self.observe_promises(id, output);
         let (slot, status) = (self.node(id), node.status());
@@ -229,7 +230,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Tells the monitor about the configurations among the entries that a node has stored.
-    fn observe_members(&self, id: u8, node: &S::Node, status: &Status, (first, last): (u64, u64)) {
+    fn observe_members(&self, id: u8, node: &OrreryNode, status: &Status, (first, last): (u64, u64)) {
         let (mut monitor, mut result) = (self.monitor.borrow_mut(), Ok(()));
         for (index, term, voters) in node.configurations(first, last) {
             let mut joint = self.operator.joint.borrow_mut();
@@ -256,7 +257,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Tells the monitor what a node is about to send.
-    fn observe_packets(&self, id: u8, status: &Status, output: &Output<S::Packet>, has_written: bool) {
+    fn observe_packets(&self, id: u8, status: &Status, output: &Output, has_written: bool) {
         // An answer to a heartbeat promises nothing new.
         let promises = |kind| match kind {
             MessageKind::Vote | MessageKind::VoteGranted => true,
@@ -280,7 +281,7 @@ impl<S: System> Universe<S> {
 
     /// Tells the monitor what the messages of this turn may rely on. A commit of this turn came too late for the
     /// question that the node asks.
-    fn observe_promises(&self, id: u8, output: &Output<S::Packet>) {
+    fn observe_promises(&self, id: u8, output: &Output) {
         let mut monitor = self.monitor.borrow_mut();
         if let Some(state) = output.hard_state {
             monitor.wrote(usize::from(id), state);
@@ -293,7 +294,7 @@ impl<S: System> Universe<S> {
     /// Checks that the device has the log of a node as the node sees it. On a damaged disk, it need not.
     fn check_durable(&self, id: u8, term: u64) {
         let slot = self.node(id);
-        if !slot.excuse.borrow().is_hurt() && !slot.disk.is_durable(S::path(Target::Log)) {
+        if !slot.excuse.borrow().is_hurt() && !slot.disk.is_durable(Orrery::path(Target::Log)) {
             let result = self.monitor.borrow_mut().undurable_log(usize::from(id), term);
             self.judge(result, id);
         }
@@ -401,7 +402,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Compares the data of a node with those of another one, unless that is down or has none.
-    pub(super) fn first_difference(&self, id: u8, node: &S::Node, other_id: u8) -> Option<String> {
+    pub(super) fn first_difference(&self, id: u8, node: &OrreryNode, other_id: u8) -> Option<String> {
         let process = self.process(other_id)?;
         let other = process.try_borrow().ok().filter(|other| !other.lacks_state() && !node.lacks_state())?;
         self.node(id).disk.unseen(|| self.node(other_id).disk.unseen(|| node.first_difference(&other)))

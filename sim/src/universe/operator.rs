@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine::raft::Plan;
 use scenarios::Scenario;
 
-use super::system::{Gauge, Node as _, System};
+use super::orrery::OrreryNode;
+use super::turn::Gauge;
 use super::{Slot, Universe};
 
 pub(super) struct Operator {
@@ -43,7 +44,7 @@ pub(super) fn is_majority(voters: &BTreeSet<u8>, counts: impl Fn(u8) -> bool) ->
     voters.iter().filter(|&&id| counts(id)).count() > voters.len() / 2
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Adopts a plan, unless most of its voters have damage that they may not know of.
     pub(super) fn plan_members(&self, voters: &[u8], observers: &[u8], preferred: &[u8]) {
         let plan = Plan {
@@ -52,9 +53,8 @@ impl<S: System> Universe<S> {
             priorities: preferred.iter().map(|&id| (id, 1)).collect(),
         };
         // A joiner counts though it still recovers, unless a fault has damaged the disk with which it will join.
-        let is_good = |slot: &Slot<S::Packet>| {
-            !slot.is_damaged() || slot.new.get() && !slot.rotten.get() && !slot.rotten_store.get()
-        };
+        let is_good =
+            |slot: &Slot| !slot.is_damaged() || slot.new.get() && !slot.rotten.get() && !slot.rotten_store.get();
         if !is_majority(&plan.voters, |id| is_good(self.node(id))) {
             return self.hold_back(voters[0]);
         }
@@ -71,7 +71,7 @@ impl<S: System> Universe<S> {
     }
 
     /// What a node must have reached at rest: the plan if all its voters run, and the next version if all nodes have it.
-    pub(super) fn operator_gauges(&self, node: &S::Node) -> impl Iterator<Item = Gauge> {
+    pub(super) fn operator_gauges(&self, node: &OrreryNode) -> impl Iterator<Item = Gauge> {
         let gauge = |name, is_done: bool| Gauge { name, value: u64::from(!is_done), bound: 0 };
         let plan = self.operator.plan.borrow();
         let possible = plan.as_ref().filter(|plan| plan.voters.iter().all(|&id| self.remains(id)));
@@ -87,7 +87,7 @@ impl<S: System> Universe<S> {
         self.operator.programs.borrow_mut().insert(id, true);
     }
 
-    pub(super) fn operate(&self, id: u8, node: &mut S::Node) {
+    pub(super) fn operate(&self, id: u8, node: &mut OrreryNode) {
         if !self.node(id).leads.get() {
             return;
         }

@@ -17,10 +17,10 @@ use scenarios::file::Logged;
 use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, SetupError, run_final, run_setup};
 
 use super::operator::is_majority;
+use super::orrery::Orrery;
 use super::pace::Timed;
 use super::record::Occurrence;
 use super::standstill::{Standing, describe};
-use super::system::System;
 use super::{Direction, Rescued, Universe, Watch, tasks};
 use crate::run::film::{Event, What};
 use crate::run::pace::Pace;
@@ -70,20 +70,11 @@ pub struct Played {
     pub states: BTreeSet<u64>,
 }
 
-/// Runs a scenario on this thread.
-pub fn run_on<S: System>(scenario: Rc<Scenario>, watch: Watch) -> Played {
-    run_directed::<S>(scenario, watch, Direction::Through).expect("nothing has halted the run")
-}
-
-/// Like [`run_on`]. There is no result if the direction halts the run.
-pub(crate) fn run_directed<S: System>(
-    scenario: Rc<Scenario>,
-    watch: Watch,
-    direction: Direction<'_, S>,
-) -> Option<Played> {
+/// Runs a scenario on this thread. There is no result if the direction halts the run.
+pub(crate) fn run_directed(scenario: Rc<Scenario>, watch: Watch, direction: Direction<'_>) -> Option<Played> {
     let seed = scenario.seed;
     let universe = async move {
-        let universe = Universe::<S>::begin(scenario, watch);
+        let universe = Universe::begin(scenario, watch);
         tasks::spawn(tasks::UNIVERSE, Rc::clone(&universe).deliver_packets());
         tasks::spawn(tasks::UNIVERSE, Rc::clone(&universe).follow_timeline());
         universe.plan_faults();
@@ -104,15 +95,14 @@ pub(crate) fn run_directed<S: System>(
     // madsim would print a line about its task for each panic.
     let played = runtime.block_on(async { panic::catch_unwind(AssertUnwindSafe(run)) });
     let played = played.unwrap_or_else(|panic| panic::resume_unwind(panic));
-    Universe::<S>::end();
+    Universe::end();
     played
 }
 
 /// The result of this thread's universe after a panic.
-pub fn wreck_of<S: System>(message: String) -> Played {
+pub fn wreck(message: String) -> Played {
     // State that was borrowed at the time of the panic is left out.
-    let Rescued { events: event, last_ns, node, mut film, mut steps, log } =
-        Universe::<S>::rescue().unwrap_or_default();
+    let Rescued { events: event, last_ns, node, mut film, mut steps, log } = Universe::rescue().unwrap_or_default();
     let at_ns = film.last().map_or(last_ns, |last| last.at_ns);
     film.push(Event { n: event, at_ns, node, what: What::Violation { text: message.clone() } });
     steps.resize(film.len(), tasks::steps());
@@ -166,14 +156,14 @@ impl Record {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     async fn play(self: &Rc<Self>, record: &mut Record) -> Verdict {
         let scenario = &self.scenario;
         let safety = scenario.safety_us * 1_000;
         let mut recorder = Recorder::new();
         let fastest_ns = Cell::new(None);
         let setup = {
-            let mut client = Timed::new(S::connect(Rc::clone(self), SETUP_CLIENT), &fastest_ns);
+            let mut client = Timed::new(Orrery::connect(Rc::clone(self), SETUP_CLIENT), &fastest_ns);
             let mut setup = pin!(async {
                 if let Some(ballast) = scenario.ballast() {
                     ballast.load(&mut client).await?;
@@ -205,7 +195,7 @@ impl<S: System> Universe<S> {
         }
 
         let mut recorder = Recorder::new();
-        let mut client = S::connect(Rc::clone(self), FINAL_CLIENT);
+        let mut client = Orrery::connect(Rc::clone(self), FINAL_CLIENT);
         let last = {
             let mut last = pin!(run_final(&scenario.workload, &mut client, &mut recorder));
             tasks::before(self.liveness_end(), last.as_mut()).await

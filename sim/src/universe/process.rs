@@ -7,19 +7,20 @@ use std::rc::Rc;
 use sim_core::isolation::resume_caught_panic;
 use tracing::Instrument;
 
-use super::system::{Input, Node as _, Output, System};
+use super::orrery::OrreryNode;
+use super::turn::{Input, Output};
 use super::{Death, Universe, tasks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::network::Address;
 
 /// Runs one process of a node: recovery, and then turns until the process is killed or ends itself.
-pub async fn live<S: System>(universe: Rc<Universe<S>>, id: u8) {
+pub async fn live(universe: Rc<Universe>, id: u8) {
     let life = universe.begin_life(id);
     let Err(death) = run(&universe, id, life).instrument(tracing::info_span!("node", id, life)).await;
     universe.die(id, death);
 }
 
-async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result<Infallible, Death> {
+async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, Death> {
     let disk = universe.node(id).disk.clone();
     let seed = universe.life_seed(id, life);
     // Probes are counted for the whole thread. Those that others passed since the last call are not this node's.
@@ -86,7 +87,7 @@ async fn run<S: System>(universe: &Rc<Universe<S>>, id: u8, life: u32) -> Result
 }
 
 /// Gives a node the next input that has arrived. Returns false if there is none.
-fn take_input<S: System>(universe: &Universe<S>, id: u8, node: &mut S::Node) -> Result<bool, Death> {
+fn take_input(universe: &Universe, id: u8, node: &mut OrreryNode) -> Result<bool, Death> {
     let Some(input) = universe.node(id).inbox.borrow_mut().pop_front() else { return Ok(false) };
     if let (Input::Tick, Some(time)) = (&input, universe.time_of(id)) {
         node.tell_time(time);
@@ -102,7 +103,7 @@ fn take_input<S: System>(universe: &Universe<S>, id: u8, node: &mut S::Node) -> 
 }
 
 /// Lets the time pass that the last disk operations took.
-async fn wait_for_disk<S: System>(universe: &Universe<S>, id: u8, disk: &SimDisk) {
+async fn wait_for_disk(universe: &Universe, id: u8, disk: &SimDisk) {
     universe.branch_if_due(id);
     universe.acting.set(None);
     let busy = disk.take_busy_us();
@@ -115,7 +116,7 @@ async fn wait_for_disk<S: System>(universe: &Universe<S>, id: u8, disk: &SimDisk
 }
 
 /// Sends ticks by the node's own clock, which can be skewed, drift and jump.
-async fn tick<S: System>(universe: Rc<Universe<S>>, id: u8) {
+async fn tick(universe: Rc<Universe>, id: u8) {
     let period = u64::from(universe.scenario.engine.tick_ms) * 1_000_000;
     let mut due = universe.clock(id).local(tasks::now_ns()) + period;
     loop {

@@ -7,11 +7,10 @@
 use scenarios::{FaultKind, MessageKind};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::system::System;
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Sent};
 use crate::run::digest::Digest;
-use crate::run::film::{FAULTS_STOPPED, What};
+use crate::run::film::What;
 use crate::run::story::{Change, Moment};
 
 pub enum Occurrence<'a> {
@@ -129,7 +128,7 @@ impl Occurrence<'_> {
     }
 
     /// The event for the film and the log. `None` if the camera films the same by itself, or there is nothing to tell.
-    fn words<S: System>(&self, universe: &Universe<S>) -> Option<What> {
+    fn words(&self, universe: &Universe) -> Option<What> {
         let note = |text: String| Some(What::Note { text });
         match self {
             Self::Sent { from, to, kind, term, sent, text, .. } => {
@@ -155,7 +154,7 @@ impl Occurrence<'_> {
                 note(format!("a fault of n{node} is held back, because the cluster might not survive it"))
             }
             // The explanation of a run looks for this text in the film.
-            Self::Peace => note(FAULTS_STOPPED.to_string()),
+            Self::Peace => Some(What::Peace),
             Self::Violation { text, .. } => Some(What::Violation { text: (*text).to_string() }),
             Self::Leads { .. } | Self::Applies { .. } | Self::Over | Self::Counted { .. } => None,
         }
@@ -170,7 +169,7 @@ pub fn address(address: Address) -> u64 {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Records an event that happens now.
     #[inline]
     pub fn record(&self, occurrence: &Occurrence<'_>) {

@@ -9,7 +9,6 @@
 
 use std::cell::Cell;
 
-use super::system::System;
 use super::{Universe, tasks};
 use crate::hardware::draw::{Dice, Draw, below};
 use crate::hardware::network::{Endpoints, Partition, PartitionId};
@@ -54,7 +53,7 @@ impl Reigns {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// A node has become the leader of a term.
     pub fn note_leader(&self, node: u8, term: u64) {
         let Some(longest) = self.reigns.longest.get() else { return };

@@ -15,9 +15,10 @@ use std::rc::Rc;
 
 use scenarios::{Recorder, Setup, SetupError, run_oldest, run_write};
 
+use super::orrery::Orrery;
 use super::pace::Timed;
 use super::phases::Played;
-use super::system::{Gauge, System};
+use super::turn::Gauge;
 use super::{Universe, tasks};
 use crate::run::verdict::{Finding, Verdict};
 
@@ -34,7 +35,7 @@ const OWN_CLIENTS: u64 = 4;
 /// The longest way of a message, as a rule.
 const ARRIVAL_NS: u64 = 20_000_000;
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Changes the verdict of a run that has passed if the cluster does not come to rest.
     pub(super) async fn come_to_rest(self: &Rc<Self>, played: &mut Played) {
         let result = self.rest(played).await;
@@ -64,7 +65,7 @@ impl<S: System> Universe<S> {
     async fn finish_statements(self: &Rc<Self>) -> Result<(), Verdict> {
         let open = self.system.unfinished();
         let end = tasks::now_ns() + open.len() as u64 * self.longest_statement_ns();
-        if open.is_empty() || tasks::before(end, pin!(S::finish(Rc::clone(self)))).await.is_some() {
+        if open.is_empty() || tasks::before(end, pin!(Orrery::finish(Rc::clone(self)))).await.is_some() {
             return Ok(());
         }
         let left = self.system.unfinished();
@@ -85,7 +86,7 @@ impl<S: System> Universe<S> {
     async fn write(self: &Rc<Self>) -> Result<Option<u64>, Verdict> {
         let fastest_ns = Cell::new(None);
         let writes = async {
-            let mut client = Timed::new(S::connect(Rc::clone(self), WRITING_CLIENT), &fastest_ns);
+            let mut client = Timed::new(Orrery::connect(Rc::clone(self), WRITING_CLIENT), &fastest_ns);
             for _ in 0..WRITES {
                 run_write(&mut client).await?;
             }
@@ -102,7 +103,7 @@ impl<S: System> Universe<S> {
     async fn read_oldest(self: &Rc<Self>, record: &mut Recorder) -> Result<(), Verdict> {
         let position = self.filled.get().expect("the tables were filled");
         let mut recorder = Recorder::new();
-        let mut client = S::connect(Rc::clone(self), OLDEST_CLIENT);
+        let mut client = Orrery::connect(Rc::clone(self), OLDEST_CLIENT);
         let read = run_oldest(&self.scenario.workload, Setup { position }, &mut client, &mut recorder);
         if tasks::before(self.liveness_end(), pin!(read)).await.is_none() {
             return Err(self.no_progress("a read of the past got no answer"));
@@ -121,7 +122,7 @@ impl<S: System> Universe<S> {
         loop {
             if clients == 0 {
                 // Again each time: a late copy of a request can open a connection that nobody wants.
-                S::disconnect(Rc::clone(self)).await;
+                Orrery::disconnect(Rc::clone(self)).await;
                 tasks::sleep_ns(ARRIVAL_NS).await;
             }
             match self.read_gauges(clients).await {

@@ -8,15 +8,14 @@ use scenarios::{Fault, FaultKind, When};
 
 use super::record::Occurrence;
 use super::signal::Signal;
-use super::system::System;
 use super::{Universe, tasks, translate};
 use crate::run::film::What;
 
-type Action<S> = Box<dyn FnOnce(&Universe<S>)>;
+type Action = Box<dyn FnOnce(&Universe)>;
 
-pub struct Timeline<S: System> {
+pub struct Timeline {
     /// By time in nanoseconds. The second part of the key keeps the order of planning for equal times.
-    actions: RefCell<BTreeMap<(u64, u64), Action<S>>>,
+    actions: RefCell<BTreeMap<(u64, u64), Action>>,
     /// How many actions were ever planned.
     planned: Cell<u64>,
     /// Wakes the task that runs the actions, because the next one may have changed.
@@ -25,7 +24,7 @@ pub struct Timeline<S: System> {
     fired: RefCell<BTreeSet<When>>,
 }
 
-impl<S: System> Default for Timeline<S> {
+impl Default for Timeline {
     fn default() -> Self {
         Self {
             actions: RefCell::default(),
@@ -36,7 +35,7 @@ impl<S: System> Default for Timeline<S> {
     }
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Plans an action for a time in nanoseconds.
     pub fn plan(&self, at: u64, action: impl FnOnce(&Self) + 'static) {
         let timeline = &self.timeline;

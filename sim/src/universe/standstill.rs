@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::system::{Role, Status};
+use super::turn::{Role, Status};
 
 /// A node at the end of a run.
 pub struct Standing {

@@ -7,29 +7,30 @@ use std::task::Poll;
 
 use scenarios::{MessageKind, When};
 
+use super::orrery::Packet;
 use super::record::Occurrence;
 use super::signal::Signal;
-use super::system::{Input, Packet as _, System};
+use super::turn::Input;
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Delivery, Sent};
 
 /// The newest packet to a client. It replaces one that the client has not taken yet, as if the network had lost that.
-pub struct Mailbox<P> {
+pub struct Mailbox {
     /// Several can arrive at the same moment, before the client looks.
-    packets: VecDeque<P>,
+    packets: VecDeque<Packet>,
     signal: Rc<Signal>,
     /// The node to which the client has last sent something.
     pub(super) gateway: Option<u8>,
 }
 
-impl<P> Default for Mailbox<P> {
+impl Default for Mailbox {
     fn default() -> Self {
         Self { packets: VecDeque::new(), signal: Rc::default(), gateway: None }
     }
 }
 
-impl<S: System> Universe<S> {
-    pub fn send(&self, from: Address, to: Address, mut packet: S::Packet) {
+impl Universe {
+    pub fn send(&self, from: Address, to: Address, mut packet: Packet) {
         let (kind, term, fingerprint) = (packet.kind(), packet.term(), packet.fingerprint());
         // Described first, because the network takes the packet.
         let text = self.packet_words(from, &packet);
@@ -89,7 +90,7 @@ impl<S: System> Universe<S> {
     }
 
     /// Puts an input into a node's inbox. It is lost if the node is down.
-    pub fn deliver(&self, id: u8, input: Input<S::Packet>) {
+    pub fn deliver(&self, id: u8, input: Input) {
         let slot = self.node(id);
         if slot.up.get() {
             slot.inbox.borrow_mut().push_back(input);
@@ -99,12 +100,7 @@ impl<S: System> Universe<S> {
 
     /// Waits for a packet to a client from which `expected` returns something, until `deadline` in nanoseconds. All
     /// other packets are dropped: they answer earlier requests, or are duplicates.
-    pub async fn wait_for<T>(
-        &self,
-        client: u32,
-        deadline: u64,
-        expected: impl Fn(S::Packet) -> Option<T>,
-    ) -> Option<T> {
+    pub async fn wait_for<T>(&self, client: u32, deadline: u64, expected: impl Fn(Packet) -> Option<T>) -> Option<T> {
         let signal = Rc::clone(&self.mailboxes.borrow_mut().entry(client).or_default().signal);
         let mut alarm = tasks::Alarm::at(deadline);
         poll_fn(|_| {

@@ -5,7 +5,6 @@ use std::cell::{Cell, RefCell};
 
 use scenarios::{FaultKind, When};
 
-use super::system::System;
 use super::{Universe, tasks};
 
 /// The faults that wait. Each happens once.
@@ -16,7 +15,7 @@ pub struct Triggers {
     armed: Cell<bool>,
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Lets a fault wait for an event.
     pub fn arm(&self, when: When, kind: FaultKind) {
         self.triggers.waiting.borrow_mut().push((when, kind));

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use scenarios::{Client as _, Failure, MAINTENANCE};
 
-use super::system::System;
+use super::orrery::Orrery;
 use super::{Universe, tasks};
 use crate::run::film::What;
 use crate::run::verdict::{Finding, Verdict};
@@ -19,7 +19,7 @@ pub(super) struct Visitors {
     writers: Cell<u32>,
 }
 
-impl<S: System> Universe<S> {
+impl Universe {
     /// Lets a new client send SQL. It begins with this node as its gateway.
     pub(super) fn visit(&self, node: u8, sql: &str) {
         let (Visitors { count, writers }, nodes) = (&self.visitors, u32::from(self.scenario.nodes));
@@ -28,7 +28,7 @@ impl<S: System> Universe<S> {
         writers.set(writers.get() + u32::from(may_write));
         let (universe, sql) = (Self::current(), sql.to_owned());
         tasks::spawn(tasks::UNIVERSE, async move {
-            let mut client = S::connect(universe.clone(), id);
+            let mut client = Orrery::connect(universe.clone(), id);
             client.open_session().await;
             let answer = client.send(&sql).await;
             if may_write && answer.committed.is_none() && !matches!(answer.result, Err(Failure::Unknown { .. })) {

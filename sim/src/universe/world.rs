@@ -3,10 +3,10 @@
 use scenarios::{Activity, Aim, Damage, FaultKind, Later, MessageKind, Target, World};
 
 use super::links::BadLinks;
-use super::system::{Role, System};
+use super::turn::Role;
 use super::{Universe, tasks, translate};
 
-impl<S: System> World for Universe<S> {
+impl World for Universe {
     fn count(&self, what: &'static str) {
         Self::count(self, what);
     }

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use scenarios::{FaultsMode, Overrides, Scenario, expand};
-use sim::guided;
-use sim::report::countable;
+use sim::run::report::countable;
+use sim::search::guided;
 use sim::sweep::{Options, Shard, Summary, sweep};
 use sim::{play, play_twice};
 

@@ -6,7 +6,7 @@
 use engine::disk::{Disk, Error, ErrorKind, File, OsDisk};
 use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng as _;
-use sim::disk::{DeviceOptions, DiskOptions, SimDisk};
+use sim::hardware::disk::{DeviceOptions, DiskOptions, SimDisk};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;

@@ -1,7 +1,7 @@
 //! Tests films: filming does not change a run, events belong to the right node, and a correct engine makes no mistakes.
 
 use scenarios::{Overrides, Scenario};
-use sim::film::{Event, What};
+use sim::run::film::{Event, What};
 use sim::universe::Watch;
 
 fn draw(seed: u64) -> Scenario {

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use scenarios::{Fault, FaultKind, Overrides, Scenario, When};
+use sim::run::verdict::Verdict;
 use sim::trace::Trace;
-use sim::verdict::Verdict;
 
 /// Returns an empty directory for a test.
 fn place(name: &str) -> PathBuf {
@@ -101,7 +101,7 @@ fn films_of_one_run_are_equal_and_of_two_differ_where_they_part() {
     assert!(text.contains("both") && text.contains("b.json (digest"), "{text}");
 
     let film = std::fs::read_to_string(place.join("a.jsonl")).unwrap();
-    let format = format!("\"film\":{}", sim::film::FORMAT);
+    let format = format!("\"film\":{}", sim::run::film::FORMAT);
     for other in [1, 9] {
         std::fs::write(place.join("other.jsonl"), film.replacen(&format, &format!("\"film\":{other}"), 1)).unwrap();
         let words = format!("format {other}");

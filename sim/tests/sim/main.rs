@@ -18,7 +18,6 @@ mod plants;
 mod program;
 mod protocol;
 mod real;
-mod released;
 mod reports;
 mod scenario_files;
 mod shrinking;

@@ -3,7 +3,7 @@
 use scenarios::{
     ClientProgram, Fault, FaultKind, FaultsMode, Mode, Operation, Overrides, Scenario, Step, When, WorkloadKind,
 };
-use sim::report::Report;
+use sim::run::report::Report;
 
 const SEATS: [&str; 2] = ["CREATE TABLE seats (id INT PRIMARY KEY, free INT)", "INSERT INTO seats VALUES (1, 100)"];
 

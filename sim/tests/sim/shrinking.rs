@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use scenarios::{Overrides, Scenario};
 use sim::play;
-use sim::shrink::{Options, Shrunk, Size, shrink};
+use sim::search::shrink::{Options, Shrunk, Size, shrink};
 
 /// Returns the first scenarios from this seed on that fail, because the cluster has too little time to recover.
 fn hurried(first: u64, liveness_us: u64, count: usize) -> Vec<Scenario> {

@@ -4,7 +4,7 @@
 //! The engine's own tests compare those answers with the script.
 
 use scenarios::{ClientProgram, Operation, Overrides, Scenario, Step, WorkloadKind};
-use sim::verdict::Verdict;
+use sim::run::verdict::Verdict;
 use sqllogictest::{DefaultColumnType, Record};
 
 /// In how many universes each script runs at full effort.

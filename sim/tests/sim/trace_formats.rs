@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use scenarios::{Mode, Overrides, Scenario, When};
 use serde_json::Value;
 use sim::trace::{FORMAT, Trace, schema};
+use sim_core::branch::{Branch, Crash};
 
 fn traces() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../traces")
@@ -35,24 +36,23 @@ fn the_schema_in_the_repository_is_that_of_the_code() {
 }
 
 #[test]
-fn traces_of_the_newest_format_keep_to_the_schema() {
+fn converted_and_new_traces_keep_to_the_schema() {
     let schema = schema();
     let validator = jsonschema::validator_for(&schema).unwrap();
     let mut checked = 0;
     for entry in std::fs::read_dir(traces()).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "json") {
-            let trace = json(&path);
-            if trace["format"] == FORMAT {
-                let errors: Vec<String> = validator.iter_errors(&trace).map(|error| error.to_string()).collect();
-                assert!(errors.is_empty(), "{}: {errors:?}", path.display());
-                checked += 1;
-            }
+            let trace = serde_json::to_value(Trace::load(&path).unwrap()).unwrap();
+            assert_eq!(trace["format"], FORMAT);
+            let errors: Vec<String> = validator.iter_errors(&trace).map(|error| error.to_string()).collect();
+            assert!(errors.is_empty(), "{}: {errors:?}", path.display());
+            checked += 1;
         }
     }
     for seed in 0..50 {
         let scenario = Scenario::draw(seed, &Overrides::default());
-        let trace = Trace::new(scenario, "0".into(), sim::verdict::Verdict::Pass);
+        let trace = Trace::new(scenario, "0".into(), sim::run::verdict::Verdict::Pass);
         let mut value = serde_json::to_value(&trace).unwrap();
         assert!(validator.is_valid(&value), "seed {seed}");
         value["scenario"]["nodes"] = "three".into();
@@ -71,6 +71,17 @@ fn a_trace_of_format_1_is_brought_up_to_date() {
     assert_eq!((mode, buggify, disk.sector), (Mode::Recoverable, 0, 512));
     assert!(fates.is_empty() && core.len() == usize::from(nodes));
     assert!(!faults.is_empty() && faults.iter().all(|fault| matches!(fault.when, When::Time { .. })));
+}
+
+#[test]
+fn the_branch_in_the_knobs_of_format_3_becomes_a_field() {
+    let mut trace = json(&traces().join("slow-setup.json"));
+    assert_eq!(trace["format"], 3);
+    trace["scenario"]["knobs"] = serde_json::json!({"branch.probe": 7, "branch.seed": 9, "branch.crash": 2});
+    let saved = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("branch-in-knobs.json");
+    std::fs::write(&saved, trace.to_string()).unwrap();
+    let Scenario { knobs, branch, .. } = Trace::load(&saved).unwrap().scenario;
+    assert_eq!((knobs.len(), branch), (0, Some(Branch::new(7, 0, 9, Some(Crash::PowerLoss)))));
 }
 
 #[test]

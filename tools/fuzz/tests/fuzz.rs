@@ -9,7 +9,7 @@ use differential::render::{Dialect, script};
 use differential::run::play;
 use engine::sql::{self, SqlState, Statement};
 use scenarios::Overrides;
-use sim::guided;
+use sim::search::guided;
 use sim::systems::{self, Cluster, Embedded, FromBytes, Servers, Sessions, Store};
 use sim_core::report::Report;
 use sim_core::trace::Trace;

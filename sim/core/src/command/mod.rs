@@ -30,9 +30,9 @@ pub use help::Task;
 pub use line::CommandLine;
 #[doc(hidden)]
 pub use memory::Memory;
-pub use runs::{play_seed, refuse_same, replay, show, shrink_trace};
+pub use runs::refuse_same;
 pub use subjects::Subjects;
-pub use sweeps::{Output, merge_system, seeds};
+pub use sweeps::{Output, seeds};
 
 pub fn print(text: &str) -> anyhow::Result<()> {
     match std::io::stdout().write_all(text.as_bytes()) {

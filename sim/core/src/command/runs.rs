@@ -25,19 +25,6 @@ const SLOWDOWN: u32 = 10;
 
 const SHOWN_DIFFERENCES: usize = 12;
 
-/// Plays a seed, prints its report, and saves it as `trace`.
-pub fn play_seed<S: System>(
-    seed: u64,
-    overrides: &S::Overrides,
-    trace: Option<&Path>,
-    twice: bool,
-    json: bool,
-) -> anyhow::Result<u8> {
-    let universe = Universe::of::<S>(S::draw(seed, overrides));
-    let options = S::options(seed, universe.describe().name, overrides);
-    play_universe(&universe, &options, trace, twice, json, Detail::Full)
-}
-
 /// `options` are those with which `--seed` draws this universe again.
 pub(super) fn play_universe(
     universe: &Universe,
@@ -73,11 +60,6 @@ pub(super) fn play_universe(
         }
     }
     Ok(outcome.exit_code())
-}
-
-/// Plays a trace, and tells whether its verdict and its digest are the same.
-pub fn replay<S: System>(trace: &Trace<S>, json: bool) -> anyhow::Result<u8> {
-    replay_in(trace, false, json, Detail::Full)
 }
 
 /// `is_edited` says that the scenario is no longer the one that has given the trace its verdict and its digest.
@@ -156,11 +138,6 @@ pub fn refuse_same(input: &Path, out: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Shrinks the trace in a file, and saves the result as `out`.
-pub fn shrink_trace<S: System>(file: &Saved, out: &Path, options: &shrink::Options, json: bool) -> anyhow::Result<u8> {
-    shrink_trace_in::<S>(file, out, options, json, false)
-}
-
 /// With `uses_workers`, a smaller scenario may hang or end its process even if the original does not.
 pub(super) fn shrink_trace_in<S: System>(
     file: &Saved,
@@ -200,11 +177,4 @@ pub(super) fn shrink_trace_in<S: System>(
         print(&format!("{line} | replay: {} replay {}\n", program::command(), out.display()))?;
     }
     Ok(0)
-}
-
-/// Plays a scenario, and tells its whole story.
-pub fn show<S: System>(scenario: &S::Scenario) -> anyhow::Result<u8> {
-    let (text, outcome) = super::story::text::<S>(scenario);
-    print(&text)?;
-    Ok(outcome.exit_code())
 }

@@ -46,17 +46,6 @@ pub fn seeds(text: &str) -> Result<Range<u64>, String> {
     Ok(start..end)
 }
 
-/// Merges files that must all be of this system.
-pub fn merge_system<S: System>(
-    files: &[Saved],
-    mixed_revisions: bool,
-    partial: bool,
-    failures: &Path,
-    output: &Output,
-) -> anyhow::Result<u8> {
-    output.show(&merged::<S>(files, mixed_revisions, partial, failures, output)?, partial)
-}
-
 /// Merges results, and writes all files.
 pub(super) fn merged<S: System>(
     files: &[Saved],

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use commands::files;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Failure, Summary, trace_name};
 use crate::System;
@@ -40,7 +40,7 @@ type OtherTraces = BTreeMap<u64, serde_json::Value>;
 #[serde(deny_unknown_fields, expecting = "struct Results")]
 struct Stored<Summary, Traces> {
     format: u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     system: Option<String>,
     summary: Summary,
     traces: Traces,
@@ -62,16 +62,8 @@ struct Header {
 impl<S: System> Serialize for Results<S> {
     fn serialize<To: Serializer>(&self, serializer: To) -> Result<To::Ok, To::Error> {
         let Self { format, summary, traces, other_traces } = self;
-        let (system, other_traces) = (saved::field(S::NAME), other_traces.clone());
+        let (system, other_traces) = (Some(S::NAME.into()), other_traces.clone());
         Stored { format: *format, system, summary, traces, other_traces }.serialize(serializer)
-    }
-}
-
-impl<'de, S: System> Deserialize<'de> for Results<S> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Stored { format, system, summary, traces, other_traces } = Stored::deserialize(deserializer)?;
-        saved::check_field(system.as_deref(), S::NAME)?;
-        Ok(Self { format, summary, traces, other_traces })
     }
 }
 
@@ -140,7 +132,16 @@ impl<S: System> Results<S> {
         }
         saved::check_field(system.as_deref(), S::NAME)
             .map_err(|reason: serde_json::Error| Error::Unfit { path: path.into(), reason: reason.to_string() })?;
-        let results: Self = serde_json::from_slice(json).map_err(malformed)?;
+        let Stored::<_, OtherTraces> { summary, traces, other_traces, .. } =
+            serde_json::from_slice(json).map_err(malformed)?;
+        // A trace within the results has a format of its own.
+        let parse = |(seed, trace): (u64, serde_json::Value)| match Trace::parse(&Saved::in_memory(&trace.to_string()))
+        {
+            Ok(trace) => Ok((seed, trace)),
+            Err(error) => Err(Error::Invalid { path: path.into(), reason: format!("traces.{seed}: {error}") }),
+        };
+        let traces = traces.into_iter().map(parse).collect::<Result<_, _>>()?;
+        let results = Self { format, summary, traces, other_traces };
         results.check().map_err(|reason| Error::Invalid { path: path.into(), reason })?;
         Ok(results)
     }

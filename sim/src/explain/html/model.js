@@ -258,6 +258,8 @@ function describe(event) {
       return `${node} is paused`;
     case 'resumes':
       return `${node} resumes`;
+    case 'peace':
+      return 'the faults have stopped';
     case 'fault':
       return `${event.kind}${event.text ? `: ${event.text}` : ''}`;
     case 'disk':

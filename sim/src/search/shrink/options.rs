@@ -24,7 +24,8 @@ pub(super) const RATES: [fn(&mut Scenario) -> &mut u32; 11] = [
 ];
 
 /// Each of these makes one option plain.
-const PLAIN: [fn(&mut Scenario); 27] = [
+const PLAIN: [fn(&mut Scenario); 28] = [
+    |s| s.branch = None,
     |s| s.engine.locks = s.workload.locks().unwrap_or(false),
     |s| s.buggify = 0,
     |s| s.knobs.clear(),

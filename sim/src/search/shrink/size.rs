@@ -39,7 +39,7 @@ impl Size {
             nodes: usize::from(scenario.nodes),
             clients: scenario.clients.len(),
             operations: scenario.operations(),
-            faults: scenario.faults.len() + scenario.fates.len() + rates,
+            faults: scenario.faults.len() + scenario.fates.len() + usize::from(scenario.branch.is_some()) + rates,
             statements: steps.map(|step| step.operation.parts().max(1)).sum(),
             rows: scenario.workload.numbers().iter().map(|(_, count)| *count as usize).sum(),
             knobs: scenario.knobs.len(),

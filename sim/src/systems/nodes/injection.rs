@@ -14,7 +14,7 @@ use super::world::{Phase, World};
 use super::{Broken, choose};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
-use crate::orrery::LOG;
+use crate::universe::orrery::LOG;
 
 const SNAPSHOT: &str = "raft/snapshot";
 

@@ -21,7 +21,7 @@ use super::statement::CHANNEL;
 use super::{Broken, choose};
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
-use crate::orrery::{NodeDisk, encryption, locks, monitor};
+use crate::universe::orrery::{NodeDisk, encryption, locks, monitor};
 
 pub type Node = node::Node<NodeDisk, AnyStorage<NodeDisk>>;
 

@@ -15,8 +15,8 @@ use engine::storage::{AnyStorage, Memory};
 use super::Broken;
 use super::machine::Node;
 use super::statement::Write;
-use crate::orrery::NodeDisk;
-use crate::orrery::divergence::Listing;
+use crate::universe::orrery::NodeDisk;
+use crate::universe::orrery::divergence::Listing;
 
 pub const CHECKER: &str = "model";
 

@@ -8,8 +8,8 @@ use engine::node::NEXT_VERSION;
 use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, Node, TICK_ROUNDS};
 use super::world::{Phase, World, describe};
-use crate::orrery::{consistency, gauges};
-use crate::universe::system::Gauge;
+use crate::universe::orrery::{consistency, gauges};
+use crate::universe::turn::Gauge;
 
 pub const ELECTION_ROUNDS: u64 = ELECTION_TICKS as u64 * TICK_ROUNDS;
 

@@ -21,7 +21,7 @@ use super::scenario::{Episode, Quota, Scenario};
 use super::statement::SETUP;
 use super::{Broken, choose};
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
-use crate::orrery::monitor;
+use crate::universe::orrery::monitor;
 
 /// A node has at most so many backups under way.
 const MAX_BACKUPS: usize = 2;

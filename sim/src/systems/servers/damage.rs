@@ -15,8 +15,7 @@ use server::directory::STORE;
 use super::machines::{Machine, World};
 use super::network::elapsed;
 use crate::hardware::disk::SimDisk;
-use crate::orrery::{LOG, Orrery};
-use crate::universe::System as _;
+use crate::universe::orrery::{LOG, Orrery};
 
 /// A server stores new voters with its next tick, so a turn that begins this much later has stored them.
 /// If its disk has no space for them, it tries again in each turn.

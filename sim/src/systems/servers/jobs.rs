@@ -20,9 +20,9 @@ use super::environment::Interleaving;
 use super::machines::{Machine, World};
 use crate::hardware::draw::{Dice, below, chance};
 use crate::host::stacks;
-use crate::orrery::encryption::Files;
-use crate::orrery::running::{finish, take_stack};
-use crate::orrery::workers::Interleaved;
+use crate::universe::orrery::encryption::Files;
+use crate::universe::orrery::running::{finish, take_stack};
+use crate::universe::orrery::workers::Interleaved;
 
 /// After so many sleeps, a job takes twice as many steps at once. So a million steps take less than 200 ms.
 const SLEEPS_PER_DOUBLING: u64 = 8;

@@ -37,8 +37,8 @@ use super::trials::Trial;
 use super::triggers::Triggers;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, Draw as _, below};
-use crate::orrery::encryption::{self, Files};
 use crate::run::verdict::{Finding, Verdict};
+use crate::universe::orrery::encryption::{self, Files};
 
 /// The number of the machine of the clients and of the operator. No fault hits it.
 pub const OUTSIDE: u8 = 250;

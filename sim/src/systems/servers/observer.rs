@@ -14,9 +14,9 @@ use super::hold::Hold;
 use super::machines::{Machine, World};
 use super::network::elapsed;
 use crate::hardware::draw::{Dice, chance};
-use crate::orrery::encryption::Files;
-use crate::orrery::{gauges, locks, monitor};
 use crate::run::verdict::{Finding, Verdict};
+use crate::universe::orrery::encryption::Files;
+use crate::universe::orrery::{gauges, locks, monitor};
 
 pub(super) type Node = HostNode<Files>;
 

@@ -11,10 +11,10 @@ use super::machines::{Machine, World};
 use super::observer::Node;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::MILLION;
-use crate::orrery::divergence::Listing;
-use crate::orrery::{consistency, gauges};
 use crate::run::verdict::Verdict;
-use crate::universe::system::Gauge;
+use crate::universe::orrery::divergence::Listing;
+use crate::universe::orrery::{consistency, gauges};
+use crate::universe::turn::Gauge;
 
 /// The time for a node to come to rest, in seconds.
 const REST_SECONDS: u64 = 60;

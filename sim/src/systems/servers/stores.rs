@@ -14,8 +14,8 @@ use server::settings::Settings;
 use sim_core::machine::{Invalid, scaled};
 
 use crate::hardware::draw::{Draw, below, chance};
-use crate::orrery::encryption::Files;
 use crate::systems::source::Source;
+use crate::universe::orrery::encryption::Files;
 
 /// Each kind ignores the options that it does not have. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,7 +23,7 @@ use engine_postgres::{Call, Response};
 use super::dialogues::direct::Knobs;
 use crate::hardware::draw::{Dice, Draw as _};
 use crate::host::stacks;
-use crate::orrery::workers::Interleaved;
+use crate::universe::orrery::workers::Interleaved;
 
 const SOUND: &str = "a node in memory has no faults";
 /// No statement of a dialogue waits for another session, so none needs nearly so many ticks.

@@ -13,7 +13,7 @@ use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong};
 use crate::hardware::draw::{Dice, Draw as _, below};
-use crate::orrery::NodeDisk;
+use crate::universe::orrery::NodeDisk;
 
 pub type Store = AnyStorage<NodeDisk>;
 

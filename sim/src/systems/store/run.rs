@@ -19,7 +19,7 @@ use super::process::Process;
 use super::reads::Answers;
 use super::{Operation, Options, Scenario};
 use crate::hardware::disk::SimDisk;
-use crate::orrery::NodeDisk;
+use crate::universe::orrery::NodeDisk;
 
 /// Compares what a store holds when it starts.
 const RECOVERY: &str = "recovery";

@@ -2,7 +2,7 @@
 
 use scenarios::file::{parse_duration, suggest};
 
-use crate::orrery::still::Part;
+use crate::universe::orrery::still::Part;
 
 pub(super) const HELP: &str = "\
 Move:

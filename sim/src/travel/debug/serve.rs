@@ -15,7 +15,7 @@ use engine_postgres::{Admission, Connection, Effect, Embedded};
 use scenarios::file::START_MS;
 
 use crate::host::stacks;
-use crate::orrery::NodeDisk;
+use crate::universe::orrery::NodeDisk;
 
 thread_local! {
     /// What `now()` says on this connection, in milliseconds since 1970.

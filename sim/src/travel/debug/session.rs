@@ -12,8 +12,8 @@ use super::serve;
 use crate::explain::names::Names;
 use crate::explain::narrate::moment;
 use crate::explain::recording::Recording;
-use crate::orrery::still::{self, Part};
 use crate::run::film::What;
+use crate::universe::orrery::still::{self, Part};
 
 /// How many of the last entries of a log are shown.
 const SHOWN_ENTRIES: usize = 20;
@@ -106,7 +106,7 @@ impl Session {
                 // Only a leader has locks, so that is the node which is meant.
                 let (is_leader_meant, node) = (part == Part::Locks && node.is_none(), self.checked(node)?);
                 let leader =
-                    |universe: &crate::universe::Universe<_>| scenarios::World::find(universe, scenarios::Aim::Leader);
+                    |universe: &crate::universe::Universe| scenarios::World::find(universe, scenarios::Aim::Leader);
                 let mut rows = recording.look(place, |universe| {
                     still::part(universe, leader(universe).filter(|_| is_leader_meant).unwrap_or(node), part)
                 })??;

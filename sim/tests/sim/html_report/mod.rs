@@ -7,7 +7,7 @@ mod invented;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use sim::html::{Comparison, Decisive, Edge, Event, Fate, Operation, Report, Sentence, What, render};
+use sim::explain::html::{Comparison, Decisive, Edge, Event, Fate, Operation, Report, Sentence, What, render};
 
 use self::browser::measured;
 use self::invented::{hostile, invented, passing};

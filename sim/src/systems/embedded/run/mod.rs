@@ -27,9 +27,9 @@ use super::{Options, Scenario, online};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::host::stacks;
-use crate::orrery::NodeDisk;
 use crate::run::verdict::Verdict;
 use crate::systems::alone::Engine;
+use crate::universe::orrery::NodeDisk;
 
 pub(super) type Store = AnyStorage<NodeDisk>;
 pub(super) type Database = engine::Database<Store>;

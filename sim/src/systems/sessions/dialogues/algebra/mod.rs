@@ -40,10 +40,10 @@ use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _};
-use crate::orrery::{NodeDisk, encryption};
 use crate::systems::sessions::client::{Client, bind, execute, parse, query};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::{Scene, Store};
+use crate::universe::orrery::{NodeDisk, encryption};
 use scenarios::knobs;
 use scenarios::streams::stream;
 

@@ -13,7 +13,6 @@ use engine_postgres::message::{Backend, Frontend, Status};
 use scenarios::file::IsolationLevel;
 use scenarios::{Answer, Client, Executed, Failure};
 
-use super::super::Orrery;
 use super::socket::{Dialer, Silence, Socket};
 use crate::hardware::draw::{Dice, below, chance};
 use crate::universe::{Universe, now_ns};
@@ -25,7 +24,7 @@ const DICE: u64 = u64::from_be_bytes(*b"a driver");
 const REDIAL_US: u64 = 20_000;
 
 pub struct Driver {
-    universe: Rc<Universe<Orrery>>,
+    universe: Rc<Universe>,
     id: u32,
     isolation: IsolationLevel,
     dice: Dice,
@@ -43,7 +42,7 @@ impl Drop for Driver {
 
 impl Driver {
     /// Clients begin with different gateways, depending on their ids.
-    pub fn new(universe: Rc<Universe<Orrery>>, id: u32, isolation: IsolationLevel) -> Self {
+    pub fn new(universe: Rc<Universe>, id: u32, isolation: IsolationLevel) -> Self {
         let (dice, gateway) =
             (Dice::of([universe.scenario.seed, DICE, id.into(), 0]), id % u32::from(universe.scenario.nodes));
         Self { universe, id, isolation, dice, dialer: Dialer::new(id), gateway: gateway as u8 + 1, socket: None }

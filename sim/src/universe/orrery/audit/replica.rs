@@ -13,8 +13,8 @@ use super::collection::is_collected_at;
 use super::tables::Tables;
 use super::unlisted::explain;
 use super::{Mistake, Place, places};
-use crate::orrery::caption::{COMMITS, OLDER_THAN, transaction_name};
-use crate::orrery::decisions::{Decision, Decisions, Fate};
+use crate::universe::orrery::caption::{COMMITS, OLDER_THAN, transaction_name};
+use crate::universe::orrery::decisions::{Decision, Decisions, Fate};
 
 /// The value of a key since the commit at this index. `None` is a removed key.
 pub type Version = (Index, Option<Vec<u8>>);
@@ -334,7 +334,7 @@ mod tests {
     use engine::storage::Memory;
 
     use super::*;
-    use crate::orrery::caption::{entries, plain};
+    use crate::universe::orrery::caption::{entries, plain};
 
     /// An entry with a client's transaction that writes one key.
     fn entry(index: Index, client: u64, transaction: u64, snapshot: Index, key: &str) -> Entry {

@@ -15,7 +15,7 @@ use engine_postgres::driver::Reply;
 use engine_postgres::message::{CancelKey, Greeting, Status};
 use scenarios::{Client, Executed, Failure, Protocol, Style};
 
-use super::super::{Orrery, Sort};
+use super::super::Sort;
 use super::batch::{Batch, End, Prepared, Statement};
 use super::socket::{Dialer, Silence, Slowness, Socket};
 use crate::hardware::draw::{Dice, below, chance};
@@ -28,7 +28,7 @@ const DICE: u64 = u64::from_be_bytes(*b"postgres");
 const MAX_PAUSE_NS: u64 = 5_000_000;
 
 pub struct PostgresClient {
-    universe: Rc<Universe<Orrery>>,
+    universe: Rc<Universe>,
     id: u32,
     habits: Protocol,
     dice: Dice,
@@ -87,7 +87,7 @@ impl Drop for PostgresClient {
 
 impl PostgresClient {
     /// Clients begin with different gateways, depending on their ids.
-    pub fn new(universe: Rc<Universe<Orrery>>, id: u32, mut habits: Protocol) -> Self {
+    pub fn new(universe: Rc<Universe>, id: u32, mut habits: Protocol) -> Self {
         // The faults are over by then. And the final read is one transaction with a statement for each table, which would
         // hardly ever reach its end.
         if id == crate::universe::FINAL_CLIENT {

@@ -9,7 +9,7 @@ use engine::raft::{Index, NodeId, Payload, Raft};
 
 use super::Breach;
 use super::table::LockRecord;
-use crate::orrery::decisions::{Decision, Decisions, Transaction};
+use crate::universe::orrery::decisions::{Decision, Decisions, Transaction};
 
 /// How an entry ends a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

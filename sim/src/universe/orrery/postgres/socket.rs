@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use engine_postgres::message::{Backend, Malformed};
 
-use super::super::{Orrery, Packet};
+use super::super::Packet;
 use super::tcp::{Content, Endpoint, Positions, Segment, SocketId};
 use crate::hardware::network::Address;
 use crate::universe::{Universe, now_ns};
@@ -30,7 +30,7 @@ impl Dialer {
         Self { client, ..Self::default() }
     }
 
-    pub(super) fn dial(&mut self, universe: &Rc<Universe<Orrery>>, node: u8) -> Socket {
+    pub(super) fn dial(&mut self, universe: &Rc<Universe>, node: u8) -> Socket {
         self.connections += 1;
         self.nodes.insert(node);
         Socket {
@@ -47,7 +47,7 @@ impl Dialer {
     }
 
     /// Ends the connections to all nodes that still run.
-    pub fn leave(&self, universe: &Universe<Orrery>) {
+    pub fn leave(&self, universe: &Universe) {
         let socket = SocketId { client: self.client, number: self.connections };
         for &node in self.nodes.iter().filter(|&&node| universe.remains(node)) {
             send(universe, node, Segment { socket, content: Content::Leave });
@@ -55,7 +55,7 @@ impl Dialer {
     }
 }
 
-fn send(universe: &Universe<Orrery>, node: u8, segment: Segment) {
+fn send(universe: &Universe, node: u8, segment: Segment) {
     universe.send(Address::Client(segment.socket.client), Address::Node(node), Packet::Segment(segment));
 }
 
@@ -75,7 +75,7 @@ pub enum Silence {
 }
 
 pub struct Socket {
-    universe: Rc<Universe<Orrery>>,
+    universe: Rc<Universe>,
     id: SocketId,
     pub node: u8,
     endpoint: Endpoint,

@@ -10,9 +10,8 @@ use engine::storage::Storage;
 use scenarios::MessageKind;
 
 use crate::hardware::disk::SimDisk;
-use crate::orrery::node::{content, hard_state, voters};
-use crate::orrery::{LOG, Packet};
-use crate::universe::system;
+use crate::universe::orrery::node::{content, hard_state, voters};
+use crate::universe::orrery::{LOG, Packet};
 
 /// A cluster is founded by one node. The monitor finds all later quorums in the logs.
 const FIRST_QUORUM: usize = 1;
@@ -147,7 +146,7 @@ fn report_messages(monitor: &mut Monitor, raft: &Raft, ready: &Ready, disk: &Sim
         if is_promise && !disk.is_durable(LOG) {
             monitor.undurable_log(id, raft.term())?;
         }
-        system::Packet::report(&packet, monitor, has_written, FIRST_QUORUM)?;
+        packet.report(monitor, has_written, FIRST_QUORUM)?;
     }
     ready.answered.iter().try_for_each(|&(token, index)| monitor.reads_at(id, token, index, FIRST_QUORUM))
 }

@@ -9,7 +9,7 @@ use engine::storage::{self, Batch, Memory, Storage as _};
 use scenarios::Rows;
 
 use super::node::OrreryNode;
-use super::{Orrery, ledger, postgres};
+use super::{ledger, postgres};
 use crate::universe::Universe;
 
 /// The part of a node that is asked for.
@@ -29,7 +29,7 @@ pub(crate) fn table<const N: usize>(columns: [&str; N], rows: impl IntoIterator<
 }
 
 /// A row for each node.
-pub(crate) fn nodes(universe: &Universe<Orrery>) -> Rows {
+pub(crate) fn nodes(universe: &Universe) -> Rows {
     let row = |id: u8| {
         let Some(process) = universe.process(id) else {
             return [&format!("n{id}"), "down", "", "", "", "", "", ""].map(str::to_owned);
@@ -57,7 +57,7 @@ pub(crate) fn nodes(universe: &Universe<Orrery>) -> Rows {
 }
 
 /// An error says why the node has no such part now.
-pub(crate) fn part(universe: &Universe<Orrery>, id: u8, part: Part) -> Result<Rows, String> {
+pub(crate) fn part(universe: &Universe, id: u8, part: Part) -> Result<Rows, String> {
     let disk = &universe.node(id).disk;
     match part {
         Part::Files => {
@@ -74,13 +74,13 @@ pub(crate) fn part(universe: &Universe<Orrery>, id: u8, part: Part) -> Result<Ro
 }
 
 /// The first of the running nodes that have applied the most.
-pub(crate) fn furthest(universe: &Universe<Orrery>) -> Option<u8> {
+pub(crate) fn furthest(universe: &Universe) -> Option<u8> {
     let applied = |id| Some((universe.process(id)?.borrow().node.machine().applied(), id));
     (1..=universe.scenario.nodes).rev().filter_map(applied).max_by_key(|(applied, _)| *applied).map(|(_, id)| id)
 }
 
 /// A copy of a node's store.
-pub(crate) fn store(universe: &Universe<Orrery>, id: u8) -> Result<Memory, String> {
+pub(crate) fn store(universe: &Universe, id: u8) -> Result<Memory, String> {
     with_node(universe, id, |OrreryNode { node, .. }| {
         if node.raft().lacks_state() {
             return Err(format!("n{id} has no data now: it waits for a snapshot"));
@@ -97,11 +97,7 @@ pub(crate) fn store(universe: &Universe<Orrery>, id: u8) -> Result<Memory, Strin
     })
 }
 
-fn with_node<T>(
-    universe: &Universe<Orrery>,
-    id: u8,
-    look: impl FnOnce(&OrreryNode) -> Result<T, String>,
-) -> Result<T, String> {
+fn with_node<T>(universe: &Universe, id: u8, look: impl FnOnce(&OrreryNode) -> Result<T, String>) -> Result<T, String> {
     let process = universe.process(id).ok_or_else(|| format!("n{id} is down at this moment"))?;
     universe.node(id).disk.unseen(|| look(&process.borrow()))
 }

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use engine::sql::types::Value;
 use scenarios::{Answer, Client, Executed, Failure, Workload};
 
-use super::Orrery;
 use super::client::SimClient;
 use super::postgres::{Driver, PostgresClient};
 use crate::universe::{FIRST_OWN_CLIENT, Universe};
@@ -17,7 +16,7 @@ pub enum AnyClient {
 }
 
 impl AnyClient {
-    pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
+    pub fn new(universe: Rc<Universe>, id: u32) -> Self {
         if let Workload::File { isolation, .. } = universe.scenario.workload
             && (1..FIRST_OWN_CLIENT).contains(&id)
         {

@@ -6,7 +6,7 @@ use checkers::raft::{Monitor, VoteRequest};
 use engine::node::protocol::Message;
 use engine::raft::{self, Append, Envelope};
 
-use crate::orrery::Packet;
+use crate::universe::orrery::Packet;
 
 impl Packet {
     /// Reports this packet, which its sender is about to send. `has_written` says whether the sender has changed its

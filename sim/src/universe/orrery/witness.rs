@@ -11,10 +11,10 @@ use engine::storage::Storage as _;
 use super::audit::{Audit, Mistake, Ruling, keeper, places};
 use super::ledger::{self, Ledger};
 use super::node::OrreryNode;
-use super::{LOG, Orrery, Packet};
+use super::{LOG, Packet};
 use crate::hardware::network::Address;
 use crate::run::film::What;
-use crate::universe::system::{Input, Output, Witness};
+use crate::universe::turn::{Input, Output};
 use crate::universe::{Slot, now_ns};
 
 pub struct OrreryWitness {
@@ -69,8 +69,8 @@ fn film(Mistake { text, place }: Mistake) -> What {
     What::Mistake { text, place: place.to_string() }
 }
 
-impl Witness<Orrery> for OrreryWitness {
-    fn new(nodes: u8) -> Self {
+impl OrreryWitness {
+    pub fn new(nodes: u8) -> Self {
         let places = usize::from(nodes) + 1;
         Self {
             ledger: Ledger::default(),
@@ -82,14 +82,16 @@ impl Witness<Orrery> for OrreryWitness {
         }
     }
 
-    fn begins(&mut self, node: u8) {
+    /// A process of a node starts. The one before may have been killed in the middle of a turn.
+    pub fn begins(&mut self, node: u8) {
         self.audit.appends.ends_turn(node);
     }
 
-    fn opened(
+    /// A node has recovered from its disk.
+    pub fn opened(
         &mut self,
         OrreryNode { node, has_joiners, end_of_large_setup, .. }: &OrreryNode,
-        slot: &Slot<Packet>,
+        slot: &Slot,
     ) -> Vec<What> {
         if *has_joiners {
             self.audit.stop_counting();
@@ -118,22 +120,20 @@ impl Witness<Orrery> for OrreryWitness {
         films
     }
 
-    fn takes(&mut self, OrreryNode { node, .. }: &OrreryNode, input: &Input<Packet>) {
+    /// A node is about to take an input.
+    pub fn takes(&mut self, OrreryNode { node, .. }: &OrreryNode, input: &Input) {
         if let Input::Packet(Packet::Peer(Message::Raft(envelope))) = input {
             self.audit.appends.hears(node.raft(), envelope);
         }
     }
 
-    fn writes(&mut self, OrreryNode { node, .. }: &OrreryNode) -> Vec<What> {
+    /// A node has taken its inputs, and is about to write what must be durable.
+    pub fn writes(&mut self, OrreryNode { node, .. }: &OrreryNode) -> Vec<What> {
         self.audit.elections.observes(node.raft()).into_iter().map(film).collect()
     }
 
-    fn turns(
-        &mut self,
-        OrreryNode { node, ready, .. }: &OrreryNode,
-        output: &Output<Packet>,
-        slot: &Slot<Packet>,
-    ) -> Vec<What> {
+    /// A node has ended a turn. `output` has not been sent yet.
+    pub fn turns(&mut self, OrreryNode { node, ready, .. }: &OrreryNode, output: &Output, slot: &Slot) -> Vec<What> {
         let (id, raft) = (node.id(), node.raft());
         let audit = &mut self.audit;
         let mut films = Vec::new();
@@ -206,12 +206,8 @@ impl Witness<Orrery> for OrreryWitness {
         films
     }
 
-    fn applies(
-        &mut self,
-        OrreryNode { node, ready, .. }: &OrreryNode,
-        _: &Output<Packet>,
-        slot: &Slot<Packet>,
-    ) -> Vec<What> {
+    /// A node has applied the log entries of `output`.
+    pub fn applies(&mut self, OrreryNode { node, ready, .. }: &OrreryNode, _: &Output, slot: &Slot) -> Vec<What> {
         let (replica, store) = (&mut self.audit.replica, node.machine().store());
         let store = &*store;
         let mut films = Vec::new();
@@ -246,11 +242,14 @@ impl Witness<Orrery> for OrreryWitness {
         films
     }
 
-    fn rests(&mut self, node: u8) {
+    /// A node has taken all inputs that had arrived, and has sent all its packets.
+    pub fn rests(&mut self, node: u8) {
         self.audit.appends.ends_turn(node);
     }
 
-    fn sends(&mut self, from: Address, packet: &Packet, _: Option<&Slot<Packet>>) -> (String, Vec<What>) {
+    /// A packet is sent. Returns its content in words, and the mistakes in it. `slot` is the sender's, or `None` if a
+    /// client sends it.
+    pub fn sends(&mut self, from: Address, packet: &Packet, _: Option<&Slot>) -> (String, Vec<What>) {
         let text = packet.text(&mut self.ledger, &self.audit.rules);
         let mistake = match (from, packet) {
             (Address::Node(id), Packet::Reply(reply)) => {
@@ -262,7 +261,8 @@ impl Witness<Orrery> for OrreryWitness {
         (text, mistake.into_iter().map(film).collect())
     }
 
-    fn arrives(&mut self, to: Address, packet: &Packet, up: bool) {
+    /// A packet has arrived. `up` is false if the receiver is down, so that the packet is lost.
+    pub fn arrives(&mut self, to: Address, packet: &Packet, up: bool) {
         match (to, packet) {
             (Address::Node(id), Packet::Request(request)) => {
                 self.audit.rules.is_asked(now_ns(), id, request);
@@ -278,7 +278,8 @@ impl Witness<Orrery> for OrreryWitness {
         }
     }
 
-    fn accuses(&mut self, node: u8, anomaly: &str, message: &str) -> Vec<What> {
+    /// The [`Monitor`] has found that a node breaks a rule.
+    pub fn accuses(&mut self, node: u8, anomaly: &str, message: &str) -> Vec<What> {
         // If the node has made a promise that its disk could forget, that was probably the mistake, and not this step.
         let place = keeper(anomaly).filter(|_| !self.promised_too_much[usize::from(node)]);
         let mistake = place.map(|place| Mistake { text: format!("breaks a rule: {message}"), place });
@@ -291,7 +292,7 @@ impl Witness<Orrery> for OrreryWitness {
 fn breaks_promise(
     Envelope { to, term, message, .. }: &Envelope,
     raft: &Raft,
-    slot: &Slot<Packet>,
+    slot: &Slot,
     recovered: bool,
 ) -> Option<Mistake> {
     let promise = match message {

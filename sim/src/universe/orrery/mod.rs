@@ -1,4 +1,4 @@
-//! Connects Orrery's engine to the simulator, as a [`System`] under test.
+//! The engine's nodes and their clients within a universe, and the checkers that look inside them.
 
 mod any_client;
 mod audit;
@@ -39,17 +39,16 @@ use scenarios::streams::stream;
 use scenarios::{Activity, Scenario, StorageOptions, Target};
 
 use crate::hardware::disk::{Kind, SimDisk};
-use crate::universe::{Death, Played, System, Universe, Watch, run_on, wreck_of};
-use any_client::AnyClient;
+use crate::universe::{Death, Universe};
+pub(crate) use any_client::AnyClient;
 pub(crate) use audit::places;
 use causes::Causes;
 use client::{SimClient, Sort, State};
 pub(crate) use disk::NodeDisk;
-use node::OrreryNode;
+pub(crate) use node::OrreryNode;
 pub use packet::Packet;
 use postgres::Dialer;
-pub use postgres::Segment;
-use witness::OrreryWitness;
+pub(crate) use witness::OrreryWitness;
 
 /// The path of a node's log.
 pub(crate) const LOG: &str = "raft/log";
@@ -86,15 +85,9 @@ impl Orrery {
         statements.insert(sql.to_string(), (Arc::clone(&text), sort));
         (text, sort)
     }
-}
 
-impl System for Orrery {
-    type Packet = Packet;
-    type Node = OrreryNode;
-    type Client = AnyClient;
-    type Witness = OrreryWitness;
-
-    fn new(scenario: Rc<Scenario>) -> Self {
+    /// Called before any node starts.
+    pub fn new(scenario: Rc<Scenario>) -> Self {
         // The thread plays this universe only.
         scenarios::knobs::apply(&scenario.knobs);
         let parsed = Arc::default();
@@ -110,11 +103,8 @@ impl System for Orrery {
         }
     }
 
-    fn format(&self, disk: &SimDisk) {
-        self.format_founder(1, disk);
-    }
-
-    fn format_founder(&self, id: u8, disk: &SimDisk) {
+    /// Prepares the disk of a node with which the cluster begins. This takes no virtual time and meets no faults.
+    pub fn format_founder(&self, id: u8, disk: &SimDisk) {
         let disk = &self.unlock_new(id, disk);
         if let Some(application) = self.scenario.application() {
             // Any other store is filled from the log.
@@ -129,19 +119,22 @@ impl System for Orrery {
         engine::node::format(disk).expect("a new disk can be formatted");
     }
 
-    fn format_joining(&self, id: u8, disk: &SimDisk) {
+    /// Prepares the disk of a node that joins the running cluster.
+    pub fn format_joining(&self, id: u8, disk: &SimDisk) {
         let seed = stream(self.scenario.seed, "joining", id.into()).next_u64();
         engine::node::format_joining(&self.unlock_new(id, disk), seed).expect("a new disk can be formatted");
     }
 
-    fn path(target: Target) -> &'static str {
+    /// The main file of a target of faults.
+    pub fn path(target: Target) -> &'static str {
         match target {
             Target::Log => LOG,
             Target::Store => "store/data",
         }
     }
 
-    fn belongs_to(target: Target, path: &str) -> bool {
+    /// Whether faults of this target can damage a file.
+    pub fn belongs_to(target: Target, path: &str) -> bool {
         // A B+ tree has logs of its own. An LSM tree has logs, tables and a manifest.
         let is_of_store = ["store/log.", "store/wal.", "store/table.", "store/manifest"]
             .iter()
@@ -149,7 +142,8 @@ impl System for Orrery {
         path == Self::path(target) || target == Target::Store && (is_of_store || path == SNAPSHOT)
     }
 
-    fn beginning_of(&self, node: u8, activity: Activity) -> Option<(Kind, &'static str)> {
+    /// The disk operation with which a node begins an activity, as its kind and its path. `None` if it never does that.
+    pub fn beginning_of(&self, node: u8, activity: Activity) -> Option<(Kind, &'static str)> {
         match (activity, self.scenario.engine.storage_of(node)) {
             (Activity::Recovery, _) => Some((Kind::Name, LOG)),
             (Activity::Checkpoint, StorageOptions::BTree { .. }) => Some((Kind::Write, Self::path(Target::Store))),
@@ -162,31 +156,38 @@ impl System for Orrery {
         }
     }
 
-    fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
+    /// Recovers a node from its disk. Each process of the node gets another `seed`.
+    pub fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
         let mut opened = OrreryNode::open(&self.scenario, id, seed, disk, &self.causes, &self.lock_waits)?;
         opened.node.share_statements(Arc::clone(&self.parsed));
         Ok(opened)
     }
 
-    fn connect(universe: Rc<Universe<Self>>, id: u32) -> AnyClient {
+    /// Connects a client. `id` is that of the scenario's client; 0 fills the tables, and 9999 reads them at the end.
+    pub fn connect(universe: Rc<Universe>, id: u32) -> AnyClient {
         AnyClient::new(universe, id)
     }
 
-    async fn finish(universe: Rc<Universe<Self>>) {
+    /// Clients that were stopped in the middle of a statement repeat it, until each has a definite answer. Without one,
+    /// this never ends.
+    pub async fn finish(universe: Rc<Universe>) {
         for mut client in SimClient::all_again(&universe) {
             client.finish().await;
         }
     }
 
-    fn unfinished(&self) -> Vec<String> {
+    /// The statements that [`Self::finish`] has to repeat, each in words.
+    pub fn unfinished(&self) -> Vec<String> {
         self.former.borrow().iter().filter_map(State::unfinished).collect()
     }
 
-    fn waits(&self) -> Vec<String> {
+    /// The requests that running nodes have not answered, each in words with what it waits for. The oldest comes first.
+    pub fn waits(&self) -> Vec<String> {
         self.causes.borrow().waits()
     }
 
-    async fn disconnect(universe: Rc<Universe<Self>>) {
+    /// All clients end their connections to all nodes, including those that they have lost.
+    pub async fn disconnect(universe: Rc<Universe>) {
         for mut client in SimClient::all_again(&universe) {
             client.leave().await;
         }
@@ -194,14 +195,4 @@ impl System for Orrery {
             dialer.leave(&universe);
         }
     }
-}
-
-/// Runs a scenario on this thread.
-pub fn run(scenario: Rc<Scenario>, watch: Watch) -> Played {
-    run_on::<Orrery>(scenario, watch)
-}
-
-/// The result of this thread's universe after a panic.
-pub fn wreck(message: String) -> Played {
-    wreck_of::<Orrery>(message)
 }

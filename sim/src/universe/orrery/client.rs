@@ -14,12 +14,12 @@ use engine::sql::types::Value;
 use engine::sql::{self, Kind, Limits, Output, ParsedStatements, SqlState};
 use scenarios::{Client, Executed, Failure};
 
-use super::{Orrery, Packet, earlier};
+use super::{Packet, earlier};
 use crate::hardware::network::Address;
 use crate::universe::{Universe, now_ns};
 
 pub struct SimClient {
-    universe: Rc<Universe<Orrery>>,
+    universe: Rc<Universe>,
     state: State,
 }
 
@@ -101,14 +101,14 @@ impl Sort {
 
 impl SimClient {
     /// Clients begin with different gateways, depending on their ids.
-    pub fn new(universe: Rc<Universe<Orrery>>, id: u32) -> Self {
+    pub fn new(universe: Rc<Universe>, id: u32) -> Self {
         let gateway = (id % u32::from(universe.scenario.nodes)) as u8 + 1;
         let transaction = if universe.scenario.engine.earlier_files { earlier::LAST_TRANSACTION } else { 0 };
         Self { universe, state: State { id, gateway, in_turn: gateway, transaction, ..State::default() } }
     }
 
     /// All clients that are gone come back.
-    pub fn all_again(universe: &Rc<Universe<Orrery>>) -> Vec<Self> {
+    pub fn all_again(universe: &Rc<Universe>) -> Vec<Self> {
         let former = universe.system.former.take();
         former.into_iter().map(|state| Self { universe: Rc::clone(universe), state }).collect()
     }
@@ -291,7 +291,7 @@ impl SimClient {
 }
 
 /// The time of the newest commit that a node has applied.
-pub(super) fn commit_time(universe: &Universe<Orrery>) -> Option<u64> {
+pub(super) fn commit_time(universe: &Universe) -> Option<u64> {
     universe.stamps.borrow().last().map(|stamp| stamp.time).filter(|time| *time > 0)
 }
 

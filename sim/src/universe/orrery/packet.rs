@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use checkers::Violation;
-use checkers::raft::{Monitor, VoteRequest};
 use engine::node::protocol::{Message, Reply, Request};
 use engine::raft;
 use scenarios::MessageKind;
@@ -12,7 +10,6 @@ use super::audit::Rules;
 use super::ledger::Ledger;
 use super::postgres::Segment;
 use crate::run::digest;
-use crate::universe::system;
 
 #[derive(Clone, Debug)]
 pub enum Packet {
@@ -123,35 +120,15 @@ impl Packet {
             Self::Segment(segment) => segment.to_string(),
         }
     }
-}
 
-impl system::Packet for Packet {
-    fn kind(&self) -> MessageKind {
-        Self::kind(self)
-    }
-
-    fn term(&self) -> Option<u64> {
-        Self::term(self)
-    }
-
-    fn fingerprint(&self) -> u64 {
-        Self::fingerprint(self)
-    }
-
-    fn report(&self, monitor: &mut Monitor, has_written: bool, quorum: usize) -> Result<(), Violation> {
-        Self::report(self, monitor, has_written, quorum)
-    }
-
-    fn encode(&self) -> Vec<u8> {
+    /// The bytes of a packet between two nodes.
+    pub fn encode(&self) -> Vec<u8> {
         let Self::Peer(message) = self else { unreachable!("{self:?} is sent between nodes") };
         message.encode().expect("a message encodes")
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    /// `None` if the receiver drops these bytes.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
         Message::decode(bytes).ok().map(Self::Peer)
-    }
-
-    fn request(&self) -> Option<VoteRequest> {
-        Self::request(self)
     }
 }

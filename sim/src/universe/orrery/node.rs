@@ -1,4 +1,7 @@
-//! A node of the engine, as a [`Node`] of a universe.
+//! A running process of a node. Its state ends with the process; the disk stays.
+//!
+//! In each turn, the universe calls [`OrreryNode::step`] for each input that has arrived, and then [`OrreryNode::ready`] until that
+//! returns false. Some turns begin with [`OrreryNode::work`]. Most methods that take `&self` only serve observers.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -29,7 +32,7 @@ use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Address;
 use crate::universe::Death;
-use crate::universe::system::{Gauge, Input, Node, Output, Repair, Role, Status};
+use crate::universe::turn::{Gauge, Input, Output, Repair, Role, Status};
 
 /// With a retention up to this, a statement can wait for the next garbage collection before its client gives up.
 const SHORT_RETENTION: u64 = 20;
@@ -273,10 +276,9 @@ pub(crate) fn voters(members: &Members) -> Voters {
     sets.map(|set| set.iter().map(|&id| usize::from(id)).collect()).collect()
 }
 
-impl Node for OrreryNode {
-    type Packet = Packet;
-
-    fn repair(&self) -> Repair {
+impl OrreryNode {
+    /// What recovery found on the disk.
+    pub fn repair(&self) -> Repair {
         match self.node.repaired() {
             node::Repair::Nothing => Repair::Nothing,
             node::Repair::StoreRebuilt(error) => Repair::StoreRebuilt(error.to_string()),
@@ -284,15 +286,18 @@ impl Node for OrreryNode {
         }
     }
 
-    fn has_new_store(&self) -> bool {
+    /// Whether recovery has set the store aside, and begun an empty one. Damage to the old one then explains nothing any more.
+    pub fn has_new_store(&self) -> bool {
         self.has_new_store
     }
 
-    fn tell_time(&mut self, time: u64) {
+    /// Sets the time of the host's clock, in milliseconds since 1970. Called only if the workload needs times.
+    pub fn tell_time(&mut self, time: u64) {
         self.node.tell_time(time);
     }
 
-    fn step(&mut self, input: Input<Packet>) -> Result<(), Death> {
+    /// Takes an input. Nothing leaves the node before [`Self::ready`].
+    pub fn step(&mut self, input: Input) -> Result<(), Death> {
         let input = match input {
             Input::Tick => {
                 if let Some(host) = &mut self.host {
@@ -314,7 +319,9 @@ impl Node for OrreryNode {
         self.take(input).map_err(|error| death(check_space(error, self.survives_full_disk)))
     }
 
-    fn ready(&mut self, output: &mut Output<Packet>) -> Result<bool, Death> {
+    /// Persists what must be durable before the node may send, and fills `output`. Returns whether there is more, so
+    /// that it must be called again.
+    pub fn ready(&mut self, output: &mut Output) -> Result<bool, Death> {
         let turn = self.follow_orders().and_then(|()| self.node.ready(&mut self.ready));
         let mut more = turn.map_err(|error| death(check_space(error, self.survives_full_disk)))?;
         self.watch.turned(&mut self.node, &self.ready);
@@ -347,7 +354,9 @@ impl Node for OrreryNode {
         Ok(more)
     }
 
-    fn work(&mut self, now_ns: u64) -> Result<(), Death> {
+    /// Goes on with the statements that run apart from the node, up to this virtual time, and gives the node the results
+    /// of those that are over.
+    pub fn work(&mut self, now_ns: u64) -> Result<(), Death> {
         if self.jobs.is_empty() && self.running.is_empty() {
             return Ok(());
         }
@@ -392,7 +401,8 @@ impl Node for OrreryNode {
         done.into_iter().try_for_each(|done| self.take(node::Input::Done(Box::new(done)))).map_err(death)
     }
 
-    fn change_members(&mut self, plan: &Plan) {
+    /// Begins a change of the members, if the node leads, can begin one, and has another plan.
+    pub fn change_members(&mut self, plan: &Plan) {
         if self.node.raft().members().plan != *plan
             && let Err(refused) = self.node.change_members(plan.clone())
         {
@@ -400,54 +410,63 @@ impl Node for OrreryNode {
         }
     }
 
-    fn hand_over(&mut self, to: Option<u8>) {
+    /// Begins a leadership transfer, if that is possible.
+    pub fn hand_over(&mut self, to: Option<u8>) {
         if let Err(refused) = self.node.transfer_leadership(to) {
             tracing::info!(%refused, "the leader stays");
         }
     }
 
-    fn shut_down(&mut self) -> Result<bool, Death> {
+    /// Goes on with a clean shutdown. Returns whether the process can end.
+    pub fn shut_down(&mut self) -> Result<bool, Death> {
         self.node.shut_down().map_err(death)
     }
 
-    fn end_faults(&mut self) {
+    /// Stops the faults that the node injects by itself. It is called in each turn after the end of the faults.
+    pub fn end_faults(&mut self) {
         self.node.end_faults();
     }
 
-    fn support_next_version(&mut self) {
+    /// Makes this process one of the next version.
+    pub fn support_next_version(&mut self) {
         self.node.support_next_version();
         self.watch.supports_next_version();
     }
 
-    fn is_upgraded(&self) -> bool {
+    /// Whether the cluster has the next version.
+    pub fn is_upgraded(&self) -> bool {
         self.node.machine().version() == node::NEXT_VERSION
     }
 
-    fn base(&self) -> (u64, u64) {
+    /// The index and the term of the entry before the first one of the log.
+    pub fn base(&self) -> (u64, u64) {
         let raft = self.node.raft();
         (raft.base_index(), raft.term_at(raft.base_index()).expect("the base has a term"))
     }
 
-    fn lacks_state(&self) -> bool {
+    /// Whether the applied state is behind the base, so that the node needs or installs a snapshot.
+    pub fn lacks_state(&self) -> bool {
         self.node.raft().lacks_state()
     }
 
-    fn has_undurable_snapshot(&self) -> bool {
+    /// Whether the log has got the base of a snapshot in this turn, and a power loss could destroy that snapshot.
+    pub fn has_undurable_snapshot(&self) -> bool {
         self.bases[0] != self.bases[1] && self.lacks_state() && !self.disk.is_durable(SNAPSHOT)
     }
 
-    fn voters(&self) -> Voters {
+    pub fn voters(&self) -> Voters {
         voters(self.node.raft().members())
     }
 
-    fn configurations(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64, Voters)> {
+    /// The configurations among the log entries from `first` to `last`, each with its index and its term.
+    pub fn configurations(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64, Voters)> {
         self.node.raft().entries(first, last).iter().filter_map(|entry| match &entry.payload {
             Payload::Members(members) => Some((entry.index, entry.term, voters(members))),
             _ => None,
         })
     }
 
-    fn status(&self) -> Status {
+    pub fn status(&self) -> Status {
         let raft = self.node.raft();
         Status {
             role: match raft.role() {
@@ -466,28 +485,35 @@ impl Node for OrreryNode {
         }
     }
 
-    fn time(&self) -> u64 {
+    /// The time of the last commit that was applied, in milliseconds since 1970. Called only if the workload needs
+    /// times.
+    pub fn time(&self) -> u64 {
         self.node.machine().store().time()
     }
 
-    fn log(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64)> {
+    /// The term and a hash of the content of each log entry from `first` to `last`.
+    pub fn log(&self, first: u64, last: u64) -> impl Iterator<Item = (u64, u64)> {
         self.node.raft().entries(first, last).iter().map(content)
     }
 
-    fn entry(&self, index: u64) -> Option<Entry> {
+    /// An entry of the log, unless it is compacted. The rules of scenario files and the debugger need the entries.
+    pub fn entry(&self, index: u64) -> Option<Entry> {
         self.node.raft().entry(index).filter(|_| index > self.node.raft().base_index()).cloned()
     }
 
-    fn committers(&self) -> Vec<(u64, u32)> {
+    /// The transactions that the last turn has applied as committed: the log index and the client of each.
+    pub fn committers(&self) -> Vec<(u64, u32)> {
         let decided = self.ready.applied.iter().filter_map(|(index, decided)| Some((*index, decided.as_ref()?)));
         decided.filter(|(index, it)| it.fate == Ok(*index)).map(|(index, it)| (index, client_of(it.client))).collect()
     }
 
-    fn unpersisted(&self) -> Option<u64> {
+    /// The first log entry that the next [`Self::ready`] will write, if it writes any.
+    pub fn unpersisted(&self) -> Option<u64> {
         Some(self.node.raft().unpersisted()?.entries.first()?.index)
     }
 
-    fn check(&self) -> Result<(), Violation> {
+    /// Checks what must hold within the node after each turn.
+    pub fn check(&self) -> Result<(), Violation> {
         // Most turns do not change the table.
         let steps = self.node.lock_steps();
         if self.lock_steps.replace(steps) != steps {
@@ -497,29 +523,35 @@ impl Node for OrreryNode {
         self.watch.check()
     }
 
-    fn gauges(&self, clients: u64) -> Result<Vec<Gauge>, String> {
+    /// What grows while the node works, and must shrink when it has nothing to do. `clients` may be connected.
+    pub fn gauges(&self, clients: u64) -> Result<Vec<Gauge>, String> {
         gauges::read(self, &self.options, clients).map_err(|error| error.to_string())
     }
 
-    fn contents(&self, index: u64) -> Result<Vec<String>, String> {
+    /// What the node holds at a log index, as sorted lines of text. Called when replicas differ, to show where.
+    pub fn contents(&self, index: u64) -> Result<Vec<String>, String> {
         contents::lines(&self.node.machine().store(), index).map_err(|error| error.to_string())
     }
 
-    fn first_difference(&self, other: &Self) -> Option<String> {
+    /// Describes the oldest data in which two replicas differ, if there are any and both can be read.
+    pub fn first_difference(&self, other: &Self) -> Option<String> {
         let [here, there] = [self, other].map(|it| Listing::of(&it.node.machine().store()).ok());
         let [name, other_name] = [self, other].map(|it| format!("node {}", it.node.id()));
         here?.first_difference(&there?, [&name, &other_name])
     }
 
-    fn check_data(&self) -> Result<Option<Violation>, String> {
+    /// Reads all data at the end of a run, and checks what must hold among them. An error says why they cannot be read.
+    pub fn check_data(&self) -> Result<Option<Violation>, String> {
         super::consistency::check(&self.node.machine().store()).map_err(|error| error.to_string())
     }
 
-    fn check_rescue(&self) -> Option<Violation> {
+    /// Checks that an operator could make a new node of the files of this one, which must be whole.
+    pub fn check_rescue(&self) -> Option<Violation> {
         super::rescue::check(self)
     }
 
-    fn state(&self) -> Result<u64, String> {
+    /// A hash of the applied state. Replicas that have applied the same log must have the same hash.
+    pub fn state(&self) -> Result<u64, String> {
         self.node.machine().store().digest().map_err(|error| error.to_string())
     }
 }

@@ -12,7 +12,7 @@ use scenarios::{EngineOptions, StorageOptions};
 
 use super::node::OrreryNode;
 use super::{contents, earlier};
-use crate::universe::system::Gauge;
+use crate::universe::turn::Gauge;
 
 /// A log and a store. Of each there can be an old one that was set aside, and a new one that is not complete. A store of
 /// pages has a log too, and perhaps the one before.
