@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use commands::Progress;
+use engine::disk::{AnyDisk, EncryptedDisk};
 use engine::disk::{DeferringDisk, Disk, EncryptionKey, File as _, OsDisk, Owner};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{AnyStorage, Batch, Engine, Storage};
 use server::Settings;
-use server::directory::{self, Files};
+use server::directory;
 
 use crate::key::Keys;
 use crate::owners;
@@ -22,11 +23,11 @@ const BATCH_BYTES: usize = 1 << 20;
 /// A store and its copy, both open.
 pub struct Copied {
     from: PathBuf,
-    pub source: Files,
-    pub target: Files,
-    pub new: AnyStorage<Files>,
+    pub source: AnyDisk,
+    pub target: AnyDisk,
+    pub new: AnyStorage,
     /// Its lock keeps a server away while the other parts are read.
-    _old: AnyStorage<DeferringDisk<Files>>,
+    _old: AnyStorage,
 }
 
 /// Creates the directory `to`, and copies the store in the subdirectory `store` of `from` to it, durably. Without an engine
@@ -43,7 +44,12 @@ pub fn store(
     let source = directory::files_to_read(from, keys.old.as_ref())?;
     let Some(old_engine) = Engine::of(&source, store)? else { bail!("{} has no data yet", from.display()) };
     settings.engine.get_or_insert(old_engine);
-    let old = AnyStorage::open_with(DeferringDisk::dry_run(source.clone()), store, old_engine, plugins.engines())?;
+    let old = AnyStorage::open_with(
+        AnyDisk::new(DeferringDisk::dry_run(source.clone())),
+        store,
+        old_engine,
+        plugins.engines(),
+    )?;
     let old_page_size = if let AnyStorage::BTree(tree) = &old { Some(tree.page_size()) } else { None };
     settings.page_size = settings.page_size.or(old_page_size);
     owners::prepare_directory(to, Owner::of(&from.join(store)).or_else(|| Owner::of_place(to)))?;
@@ -72,9 +78,9 @@ pub fn create(
     settings: &Settings,
     key: Option<&EncryptionKey>,
     plugins: &Plugins,
-    fill: impl FnOnce(AnyStorage<Files>) -> anyhow::Result<()>,
-) -> anyhow::Result<(Files, AnyStorage<Files>)> {
-    let target = Files::new(OsDisk::create(to)?, key)?;
+    fill: impl FnOnce(AnyStorage) -> anyhow::Result<()>,
+) -> anyhow::Result<(AnyDisk, AnyStorage)> {
+    let target = AnyDisk::new(EncryptedDisk::new(OsDisk::create(to)?, key)?);
     // Until it is complete, the copy has another name. So nobody takes a part of it for the whole.
     let unfinished = format!("{store}.new");
     fill(settings.open_store_in(&target, &unfinished, Freshness::Kept, plugins)?)?;

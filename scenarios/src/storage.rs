@@ -2,7 +2,7 @@
 //!
 //! To simulate a new engine, add its variant to [`StorageOptions`] and to [`AnyStorage`].
 
-use engine::disk::Disk;
+use engine::disk::AnyDisk;
 use engine::node::Freshness;
 use engine::storage::{
     self, AnyStorage, BTree, BTreeOptions, BitCask, BitCaskOptions, Compaction, Compression, Lsm, LsmOptions, Memory,
@@ -133,18 +133,18 @@ impl StorageOptions {
     }
 
     /// Opens the store in a directory of a node's disk.
-    pub fn open<D: Disk>(&self, disk: D, dir: &str, freshness: Freshness) -> Result<AnyStorage<D>, storage::Error> {
+    pub fn open(&self, disk: AnyDisk, dir: &str, freshness: Freshness) -> Result<AnyStorage, storage::Error> {
         self.open_with(disk, dir, freshness, Layout::default())
     }
 
     /// Like [`StorageOptions::open`]. A B+ tree writes new data in this layout.
-    pub fn open_with<D: Disk>(
+    pub fn open_with(
         &self,
-        disk: D,
+        disk: AnyDisk,
         dir: &str,
         freshness: Freshness,
         layout: Layout,
-    ) -> Result<AnyStorage<D>, storage::Error> {
+    ) -> Result<AnyStorage, storage::Error> {
         match *self {
             Self::Memory => Ok(AnyStorage::Memory(Memory::new())),
             Self::BitCask { compact_garbage_percent, compact_min_bytes } => {

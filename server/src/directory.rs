@@ -17,13 +17,15 @@
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
+use engine::disk::AnyDisk;
 use engine::disk::{
     self, DeferringDisk, Disk, EncryptedDisk, EncryptionKey, Entropy, ErrorKind, File, KeyError, OsDisk,
 };
 use engine::node::{self, Repair, Rescued};
 use engine::plugin::Plugins;
 use engine::raft::NodeId;
-use engine::storage::{self, Compression, Engine, Storage};
+use engine::storage::AnyStorage;
+use engine::storage::{self, Compression, Engine};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Enrolment, Membership};
@@ -77,24 +79,21 @@ fn key_hint(reason: &KeyError) -> &'static str {
     if *reason == KeyError::Missing { "; use --key-file FILE" } else { "" }
 }
 
-/// The files of a directory, above its encryption if it has any.
-pub type Files = EncryptedDisk<OsDisk>;
-
 /// The files of an existing directory. Changes nothing, and fails unless the key is that of the directory.
-pub fn files(path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
+pub fn files(path: &Path, key: Option<&EncryptionKey>) -> Result<AnyDisk, Error> {
     unlock(OsDisk::new(path.into()), path, key)
 }
 
 /// Like [`files`], for a caller that only reads. The directory may be read-only.
-pub fn files_to_read(path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
+pub fn files_to_read(path: &Path, key: Option<&EncryptionKey>) -> Result<AnyDisk, Error> {
     unlock(OsDisk::read_only(path.into()), path, key)
 }
 
-fn unlock(disk: OsDisk, path: &Path, key: Option<&EncryptionKey>) -> Result<Files, Error> {
+fn unlock(disk: OsDisk, path: &Path, key: Option<&EncryptionKey>) -> Result<AnyDisk, Error> {
     if key.is_some() && !disk::is_encrypted(&disk).map_err(failed(path))? {
         return Err(Error::Key { path: path.into(), reason: KeyError::NotEncrypted });
     }
-    Files::new(disk, key).map_err(failed(path))
+    EncryptedDisk::new(disk, key).map(AnyDisk::new).map_err(failed(path))
 }
 
 /// Replaces the key of an encrypted directory, which may be in use.
@@ -142,7 +141,7 @@ pub(crate) struct Description {
 }
 
 impl Description {
-    fn new(id: NonZero<NodeId>, cluster: Option<Membership>) -> Self {
+    pub(crate) fn new(id: NonZero<NodeId>, cluster: Option<Membership>) -> Self {
         Self { format: FORMAT, id, created_by: env!("CARGO_PKG_VERSION").into(), cluster }
     }
 
@@ -161,13 +160,6 @@ impl Description {
 #[derive(Deserialize)]
 struct Format {
     format: u64,
-}
-
-/// The directory of a node. It stays locked until this is dropped.
-pub struct Directory {
-    pub disk: OsDisk,
-    pub id: NodeId,
-    _lock: <OsDisk as Disk>::Lock,
 }
 
 /// Looks what a directory holds, without changing it.
@@ -189,27 +181,18 @@ pub fn content(path: &Path) -> Result<Content, Error> {
     if names.iter().any(|name| name == EMBEDDED) { Ok(Content::Embedded) } else { Err(Error::Foreign(path.into())) }
 }
 
-impl Directory {
-    /// Opens and locks the directory of a node. Creates it if there is nothing yet.
-    pub fn open(path: &Path) -> Result<Self, Error> {
-        let (disk, lock) = enter(path, None, disk::SyncMode::default())?;
-        let place = Place { disk, path: path.into() };
-        let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
-        Ok(Self { disk: place.disk.inner().clone(), id: description.id.get(), _lock: lock })
-    }
-}
-
 /// Locks the directory of the settings, which must hold a node or nothing. Creates it if it is missing.
-pub(crate) fn acquire(settings: &Settings) -> Result<(Files, disk::OsLock), crate::Error> {
+pub(crate) fn acquire(settings: &Settings) -> Result<(AnyDisk, Lock), crate::Error> {
     let key = keys::read_if_given(settings.key_file.as_deref())?;
     Ok(enter(&settings.data, key.as_ref(), settings.sync)?)
 }
 
-fn enter(path: &Path, key: Option<&EncryptionKey>, sync: disk::SyncMode) -> Result<(Files, disk::OsLock), Error> {
+fn enter(path: &Path, key: Option<&EncryptionKey>, sync: disk::SyncMode) -> Result<(AnyDisk, Lock), Error> {
     // Look before anything is created, so that a wrong path leaves no trace.
     require_node(path)?;
     // The key comes before all else: with a wrong one, the files look damaged, and the node would set them aside.
-    let disk = OsDisk::create(path).and_then(|disk| Files::new(disk.with_sync(sync), key)).map_err(failed(path))?;
+    let disk = OsDisk::create(path).and_then(|disk| EncryptedDisk::new(disk.with_sync(sync), key));
+    let disk = AnyDisk::new(disk.map_err(failed(path))?);
     let lock = lock(path, &disk)?;
     // Another process may have changed it until now.
     require_node(path)?;
@@ -245,21 +228,23 @@ pub(crate) fn start_dry(
     path: &Path,
     key: Option<&EncryptionKey>,
     plugins: &Plugins,
-) -> Result<(crate::host::HostNode<Files>, Option<disk::OsLock>), crate::Error> {
-    let place = Place { disk: DeferringDisk::dry_run(files_to_read(path, key)?), path: path.into() };
+) -> Result<(node::Node, Lock), crate::Error> {
+    let place = Place { disk: AnyDisk::new(DeferringDisk::dry_run(files_to_read(path, key)?)), path: path.into() };
     let lock = lock(path, &place.disk)?;
     let seed = real::runtime().random()?;
-    let node = crate::host::start(&place.read()?, &Settings::default(), plugins, &place.disk, seed, &mut ())?;
+    let settings = Settings::default();
+    let config = crate::host::config(&place.read()?, &settings, plugins);
+    let node = crate::host::start(config, &settings, place.disk, seed, &mut ())?;
     Ok((node, lock))
 }
 
 /// Completes the new disk `to` as a node, which `path` names in errors. `store` is its store, a copy of the one on `from`. It
 /// gets what is left of the log on `from`, which does not change. `now` is in milliseconds since 1970.
-pub fn rescue_on<D: Disk>(
-    from: &D,
-    to: D,
+pub fn rescue_on(
+    from: &AnyDisk,
+    to: AnyDisk,
     path: &Path,
-    store: impl Storage,
+    store: AnyStorage,
     now: u64,
 ) -> Result<Rescued, crate::Error> {
     let target = Place { disk: to, path: path.into() };
@@ -269,7 +254,9 @@ pub fn rescue_on<D: Disk>(
     Ok(rescued)
 }
 
-fn lock<D: Disk>(path: &Path, disk: &D) -> Result<D::Lock, Error> {
+type Lock = <AnyDisk as Disk>::Lock;
+
+fn lock(path: &Path, disk: &AnyDisk) -> Result<Lock, Error> {
     disk.lock(LOCK).map_err(|error| match error.kind {
         ErrorKind::Locked => Error::InUse(path.into()),
         _ => failed(path)(error),
@@ -284,13 +271,13 @@ fn require_node(path: &Path) -> Result<Content, Error> {
 }
 
 /// The directory of a node on any disk. Its user has locked it.
-pub(crate) struct Place<D> {
-    pub disk: D,
+pub(crate) struct Place {
+    pub disk: AnyDisk,
     /// For errors.
     pub path: PathBuf,
 }
 
-impl<D: Disk> Place<D> {
+impl Place {
     pub fn is_in_use(&self) -> Result<bool, Error> {
         self.disk.exists(DESCRIPTION).map_err(failed(&self.path))
     }
@@ -419,6 +406,14 @@ mod tests {
 
     use super::*;
 
+    /// Does with a directory what a start does. Returns the node's id, and the lock.
+    fn open(path: &Path) -> Result<(NodeId, Lock), Error> {
+        let (disk, lock) = enter(path, None, disk::SyncMode::default())?;
+        let place = Place { disk, path: path.into() };
+        let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
+        Ok((description.id.get(), lock))
+    }
+
     /// The error when a directory with these files is opened, which must not change it.
     fn refused(files: &[(&str, &str)]) -> String {
         let place = tempfile::tempdir().unwrap();
@@ -426,7 +421,7 @@ mod tests {
             fs::create_dir_all(place.path().join(name).parent().unwrap()).unwrap();
             fs::write(place.path().join(name), content).unwrap();
         }
-        let error = Directory::open(place.path()).err().expect("it is refused").to_string();
+        let error = open(place.path()).err().expect("it is refused").to_string();
         let message = error.replace(place.path().to_str().unwrap(), "DIR");
         assert!(files.iter().all(|(name, content)| fs::read_to_string(place.path().join(name)).unwrap() == *content));
         message
@@ -451,16 +446,17 @@ mod tests {
 
     #[test]
     fn compression_raises_the_format_for_good_or_waits_for_space() {
-        let place = Place { disk: engine_testing::faulty::FaultyDisk::default(), path: "DIR".into() };
+        let faulty = engine_testing::faulty::FaultyDisk::default();
+        let place = Place { disk: AnyDisk::local(faulty.clone()), path: "DIR".into() };
         place.create().unwrap();
         let start = |compression| {
             let description = place.allow(compression, place.raise_format().unwrap()).unwrap();
             (description.allows_compression(), place.read().unwrap().format)
         };
         assert_eq!(start(Compression::None), (false, 4));
-        place.disk.fail(Some(("write", ErrorKind::NoSpace)));
+        faulty.fail(Some(("write", ErrorKind::NoSpace)));
         assert_eq!(start(Compression::Lz4), (false, 4));
-        place.disk.fail(None);
+        faulty.fail(None);
         assert_eq!(start(Compression::Lz4), (true, 5));
         assert_eq!(start(Compression::None), (true, 5));
     }
@@ -469,20 +465,20 @@ mod tests {
     fn one_process_uses_a_directory() {
         let place = tempfile::tempdir().unwrap();
         let path = place.path().join("a/b");
-        let open = Directory::open(&path).unwrap();
-        assert!(matches!(Directory::open(&path), Err(Error::InUse(_))));
-        assert_eq!((open.id, content(&path).unwrap()), (1, Content::Node));
-        drop(open);
-        assert_eq!(Directory::open(&path).unwrap().id, 1);
+        let first = open(&path).unwrap();
+        assert!(matches!(open(&path), Err(Error::InUse(_))));
+        assert_eq!((first.0, content(&path).unwrap()), (1, Content::Node));
+        drop(first);
+        assert_eq!(open(&path).unwrap().0, 1);
     }
 
     #[test]
     fn an_interrupted_creation_continues() {
         let place = tempfile::tempdir().unwrap();
-        drop(Directory::open(place.path()).unwrap());
+        drop(open(place.path()).unwrap());
         fs::rename(place.path().join("node.json"), place.path().join("node.json.new")).unwrap();
         assert_eq!(content(place.path()).unwrap(), Content::Nothing);
-        assert_eq!(Directory::open(place.path()).unwrap().id, 1);
+        assert_eq!(open(place.path()).unwrap().0, 1);
         assert_eq!(content(place.path()).unwrap(), Content::Node);
     }
 }

@@ -8,14 +8,15 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::disk::{DeferringDisk, Disk};
+use engine::disk::AnyDisk;
+use engine::disk::DeferringDisk;
 use engine::node::protocol::ClientId;
-use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles};
+use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles, Tuning};
 use engine::plugin::Plugins;
-use engine::raft::{self, Role};
+use engine::raft::Role;
 use engine::sql::executor::Spill;
-use engine::storage::{AnyStorage, Engine};
-use engine_postgres::{Call, Response, gateway_options};
+use engine::storage::Engine;
+use engine_postgres::{Call, Response};
 use tokio::sync::mpsc::{UnboundedReceiver, WeakUnboundedSender};
 
 use crate::cluster::{Cluster, Orders, Status};
@@ -33,29 +34,14 @@ use crate::settings::{Settings, SharedSettings};
 /// never blames its peers for its own delay.
 pub const TICK: Duration = Duration::from_millis(25);
 
-/// Followers campaign after 0.5 to 1 s without a leader.
-const ELECTION_TICKS: u32 = 20;
-
-/// After 5 s without a leader, the statements that need one fail.
-const LEADERLESS_TICKS: u64 = 200;
-
-/// The locks of a silent node are released after three times as long, which is 1.5 s.
-const RESEND_TICKS: u64 = 20;
-
 /// The record of a client that has left is removed after 20 to 40 times the retention. A transaction expires after 10 times the
 /// retention at the earliest, long after its snapshot.
 const OUTCOME_RETENTIONS: u64 = 20;
 
-/// One row cannot be cut into parts, and a node hears nothing during an entry. With peers, a larger one would cost the leader its
-/// lead.
-const MAX_COMMIT_BYTES_WITH_PEERS: usize = 16 << 20;
-
-pub type HostNode<D> = Node<DeferringDisk<D>, AnyStorage<DeferringDisk<D>>>;
-
-pub struct Host<D: Disk, O> {
-    node: HostNode<D>,
+pub struct Host<O> {
+    node: Node,
     observer: O,
-    files: TemporaryFiles<D>,
+    files: TemporaryFiles,
     ready: Ready,
     runtime: Arc<dyn Runtime>,
     settings: SharedSettings,
@@ -64,14 +50,11 @@ pub struct Host<D: Disk, O> {
     /// A client waits for one reply at a time.
     waiting: BTreeMap<ClientId, Waiter>,
     /// `None` if the node does not listen for peers.
-    cluster: Option<Cluster<D>>,
+    cluster: Option<Cluster>,
     orders: Orders,
     turns: Turns,
     is_stopping: bool,
 }
-
-/// The pause before each index that the node builds by itself.
-const ADVISOR_PAUSE: Duration = Duration::from_secs(5);
 
 /// Why a node has stopped without an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,32 +65,31 @@ pub enum Ending {
     Removed,
 }
 
-impl<D: Disk, O: Observer<D>> Host<D, O> {
+impl<O: Observer> Host<O> {
     /// Opens the node that `description` describes. It takes the messages of `hub`.
     pub fn open(
-        disk: &D,
+        disk: &AnyDisk,
         description: &Description,
-        cluster: Option<Cluster<D>>,
+        cluster: Option<Cluster>,
         hub: &Hub,
         messages: UnboundedReceiver<Message>,
         plugins: &Plugins,
         mut observer: O,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?.sharing(hub.memory.clone());
-        let disk = DeferringDisk::with_reserve(disk.clone()).map_err(node::Error::from)?;
-        let mut node = start(description, &hub.settings.get(), plugins, &disk, hub.runtime.random()?, &mut observer)?;
+        let disk = AnyDisk::new(DeferringDisk::with_reserve(disk.clone()).map_err(node::Error::from)?);
+        let config = Config {
+            server_settings: Some(Arc::new(hub.settings.clone())),
+            temporary_files: Some(files.clone()),
+            ..config(description, &hub.settings.get(), plugins)
+        };
+        let mut node = start(config, &hub.settings.get(), disk, hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));
         }
-        node.spill_to(&files);
+        hub.settings.note_engine(node.machine().store().storage().engine().expect("the store of a server has files"));
         node.keep_reserve()?;
-        node.expire_outcomes(OUTCOME_RETENTIONS * hub.settings.get().retention as u64);
-        node.limit_wait_for_leader(LEADERLESS_TICKS);
         node.economize_reads();
-        node.follow_readers(retention(&hub.settings.get()));
-        if let Some(pause) = hub.settings.get().analyze_interval {
-            node.renew_statistics(ticks(pause));
-        }
         Ok(Self {
             node,
             observer,
@@ -125,12 +107,6 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         })
     }
 
-    /// Lets SQL show and change the settings.
-    pub fn offer_settings(&mut self, settings: &SharedSettings) {
-        settings.note_engine(self.node.machine().store().storage().engine().expect("the store of a server has files"));
-        self.node.offer_settings(Arc::new(settings.clone()));
-    }
-
     pub fn engine(&self) -> Option<Engine> {
         self.node.machine().store().storage().engine()
     }
@@ -140,7 +116,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
     }
 
     /// Runs the node until it is told to stop, nobody can reach it any more, or it is removed from its cluster.
-    pub async fn run(mut self, start_job: impl Fn(Job<D>)) -> Result<Ending, Error> {
+    pub async fn run(mut self, start_job: impl Fn(Job)) -> Result<Ending, Error> {
         let mut next_tick = self.runtime.sleep(Duration::ZERO);
         let mut has_work = false;
         loop {
@@ -178,16 +154,11 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
 
     fn tick(&mut self) -> Result<(), Error> {
         self.tell_time();
-        self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
-        self.node.checkpoint_every(self.settings.get().checkpoint_interval.map(ticks));
+        self.follow_settings();
         self.files.memory().set_limit(client_memory(&self.settings.get(), self.runtime.memory()));
-        self.node.cache_results(self.settings.get().result_cache_size.unwrap_or(0));
-        self.node.build_advised_indexes(self.settings.get().max_automatic_indexes, ticks(ADVISOR_PAUSE));
         self.node.step(Input::Tick)?;
         if let Some(cluster) = &mut self.cluster {
             cluster.tick(&mut self.node)?;
-            let limit = if self.is_alone() { gateway_options().max_commit_bytes } else { MAX_COMMIT_BYTES_WITH_PEERS };
-            self.node.limit_commits(limit);
         }
         self.orders.tick(&mut self.node, self.cluster.as_mut())
     }
@@ -227,8 +198,12 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
         self.tell_time();
         self.follow_handover();
         // A tick would come too late for the first statement after ALTER SYSTEM.
-        self.node.limit_data(self.settings.get().max_data_size.map(|bytes| bytes as u64));
+        self.follow_settings();
         Ok(call.submit(&mut self.node)?)
+    }
+
+    fn follow_settings(&mut self) {
+        self.node.reconfigure(|tuning| *tuning = reloaded(*tuning, &self.settings.get()));
     }
 
     fn follow_handover(&mut self) {
@@ -244,7 +219,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
 
     /// Ends a turn: makes everything durable in one sync, and then passes the messages, the replies and the jobs on. Returns
     /// whether the next turn has work already.
-    async fn turn(&mut self, start_job: impl Fn(Job<D>)) -> Result<bool, Error> {
+    async fn turn(&mut self, start_job: impl Fn(Job)) -> Result<bool, Error> {
         self.follow_handover();
         let sync_start = self.runtime.now();
         let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
@@ -294,7 +269,7 @@ impl<D: Disk, O: Observer<D>> Host<D, O> {
 }
 
 /// [`Node::ready`] in view of an observer.
-fn sync<D: Disk>(node: &mut HostNode<D>, ready: &mut Ready, observer: &mut impl Observer<D>) -> Result<bool, Error> {
+fn sync(node: &mut Node, ready: &mut Ready, observer: &mut impl Observer) -> Result<bool, Error> {
     node.hold_chores(observer.holds_chores());
     observer.before_sync(node);
     let has_work = node.ready(ready)?;
@@ -302,27 +277,22 @@ fn sync<D: Disk>(node: &mut HostNode<D>, ready: &mut Ready, observer: &mut impl 
     Ok(has_work)
 }
 
-fn is_alone<D: Disk>(node: &HostNode<D>) -> bool {
+fn is_alone(node: &Node) -> bool {
     node.raft().members().others(node.id()).next().is_none()
 }
 
 /// Opens a node. Runs one without peers until it leads and has applied its log.
-pub(crate) fn start<D: Disk>(
-    description: &Description,
+pub(crate) fn start(
+    config: Config,
     settings: &Settings,
-    plugins: &Plugins,
-    disk: &DeferringDisk<D>,
+    disk: AnyDisk,
     seed: u64,
-    observer: &mut impl Observer<D>,
-) -> Result<HostNode<D>, Error> {
-    let store = |freshness| settings.open_store(disk, freshness, plugins);
-    let mut node = Node::open(config(description, settings), disk.clone(), seed, store)?;
+    observer: &mut impl Observer,
+) -> Result<Node, Error> {
+    let plugins = config.plugins.clone();
+    let mut node =
+        Node::open(config, disk, seed, &mut |disk, freshness| settings.open_store(disk, freshness, &plugins))?;
     settings.check_store(node.machine().store().storage())?;
-    node.use_plugins(plugins.clone());
-    node.limit_log(settings.raft_log_size as u64);
-    if description.allows_compression() {
-        node.compress(settings.compression.unwrap_or_default());
-    }
     observer.opened(&node);
     // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
     while is_alone(&node) {
@@ -335,25 +305,47 @@ pub(crate) fn start<D: Disk>(
     Ok(node)
 }
 
-fn config(description: &Description, settings: &Settings) -> Config {
+pub(crate) fn config(description: &Description, settings: &Settings, plugins: &Plugins) -> Config {
     let id = description.id.get();
     let voters = description.cluster.iter().flat_map(|membership| &membership.voters);
-    let mut gateway = gateway_options();
+    let mut gateway = GatewayOptions {
+        commit_part_bytes: settings.commit_part_size,
+        transaction_memory: settings.transaction_memory,
+        ..GatewayOptions::default()
+    };
     gateway.statements.settings.memory = settings.default_work_mem;
+    let tuning = Tuning {
+        log_margin: Some(settings.raft_log_size as u64),
+        compression: settings.compression.filter(|_| description.allows_compression()).unwrap_or_default(),
+        outcome_retention: Some(OUTCOME_RETENTIONS * settings.retention as u64),
+        analyze_ticks: settings.analyze_interval.map(ticks),
+        ..Tuning::default()
+    };
     Config {
-        id,
         peers: voters.copied().filter(|voter| *voter != id).collect(),
-        raft: raft::Options { election_ticks: ELECTION_TICKS, ..raft::Options::default() },
-        gateway: GatewayOptions {
-            tick_ms: TICK.as_millis() as u64,
-            resend_ticks: RESEND_TICKS,
-            commit_part_bytes: settings.commit_part_size,
-            transaction_memory: settings.transaction_memory,
-            ..gateway
-        },
+        gateway,
         flush_every: settings.flush_entries as u64,
         retention: Some(settings.retention as u64),
-        buggify: 0,
+        history: Some(Retention {
+            time_ms: settings.retention_time.map(|time| time.as_millis() as u64),
+            ratio: settings.retention_ratio as u64,
+            bytes: settings.retention_size as u64,
+            reader_ticks: ticks(settings.old_snapshot_threshold),
+        }),
+        plugins: plugins.clone(),
+        tuning: reloaded(tuning, settings),
+        ..Config::new(id)
+    }
+}
+
+/// Takes the settings that can change while the server runs.
+fn reloaded(tuning: Tuning, settings: &Settings) -> Tuning {
+    Tuning {
+        max_data_bytes: settings.max_data_size.map(|bytes| bytes as u64),
+        checkpoint_ticks: settings.checkpoint_interval.map(ticks),
+        result_cache_bytes: settings.result_cache_size.unwrap_or(0),
+        automatic_indexes: settings.max_automatic_indexes,
+        ..tuning
     }
 }
 
@@ -361,17 +353,24 @@ fn ticks(time: Duration) -> u64 {
     (time.as_millis() / TICK.as_millis()) as u64
 }
 
-fn retention(settings: &Settings) -> Retention {
-    let mut limits = Retention::default();
-    limits.time_ms = settings.retention_time.map(|time| time.as_millis() as u64);
-    limits.ratio = settings.retention_ratio as u64;
-    limits.bytes = settings.retention_size as u64;
-    limits.reader_ticks = ticks(settings.old_snapshot_threshold);
-    limits
-}
-
 impl From<node::Error> for Error {
     fn from(error: node::Error) -> Self {
         Self::Node(error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The simulator varies the defaults of a node, and so must begin with what the server ships.
+    #[test]
+    fn the_default_settings_give_the_default_node() {
+        let description = Description::new(std::num::NonZero::<u8>::MIN, None);
+        let values = |Config { gateway, flush_every, retention, history, tuning, .. }| {
+            format!("{gateway:?} {flush_every} {retention:?} {history:?} {tuning:?}")
+        };
+        assert_eq!(values(config(&description, &Settings::default(), &Plugins::default())), values(Config::new(1)));
+        assert_eq!(u128::from(GatewayOptions::default().tick_ms), TICK.as_millis());
     }
 }

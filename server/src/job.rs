@@ -3,27 +3,25 @@
 use std::io;
 use std::ops::ControlFlow;
 
-use engine::disk::{DeferringDisk, Disk};
 use engine::mvcc::StoreWorkers;
 use engine::node::{self, Replica, TemporaryFiles};
 use engine::sql::{self, Output, SqlState};
-use engine::storage::AnyStorage;
 use tokio::sync::mpsc::{Sender, WeakUnboundedSender};
 
 use crate::hub::Message;
 use crate::vital::Vital;
 
 /// A statement with all that it needs. It gives its result to the node by itself.
-pub struct Job<D: Disk> {
+pub struct Job {
     pub(crate) statement: node::Job,
-    pub(crate) replica: Replica<AnyStorage<DeferringDisk<D>>>,
-    pub(crate) files: TemporaryFiles<D>,
+    pub(crate) replica: Replica,
+    pub(crate) files: TemporaryFiles,
     /// Takes the first parts of a large result, if the client can use them.
     pub(crate) parts: Option<Sender<Output>>,
     pub(crate) inbox: WeakUnboundedSender<Message>,
 }
 
-impl<D: Disk> Job<D> {
+impl Job {
     /// Runs the statement to its end, and returns all its rows with the reply. It never waits for a task.
     pub fn run(self) {
         Self { parts: None, ..self }.stream(None);
@@ -38,7 +36,7 @@ impl<D: Disk> Job<D> {
     }
 
     /// Runs the statement, and passes its rows on as they come. It blocks its thread while the client does not take them.
-    pub(crate) fn stream(self, workers: Option<StoreWorkers<'_, AnyStorage<DeferringDisk<D>>>>) {
+    pub(crate) fn stream(self, workers: Option<StoreWorkers<'_>>) {
         self.run_on(workers, &|| {}, |parts, part| {
             parts.blocking_send(part).map_or(ControlFlow::Break(()), ControlFlow::Continue)
         });
@@ -48,7 +46,7 @@ impl<D: Disk> Job<D> {
     /// and breaks if the client is gone.
     pub fn run_on(
         self,
-        workers: Option<StoreWorkers<'_, AnyStorage<DeferringDisk<D>>>>,
+        workers: Option<StoreWorkers<'_>>,
         pause: &dyn Fn(),
         send: impl Fn(&Sender<Output>, Output) -> ControlFlow<()>,
     ) {

@@ -56,7 +56,7 @@ pub use settings::{Settings, SharedSettings};
 #[doc(hidden)]
 pub mod hosting {
     pub use crate::cluster::{Remote, found_on};
-    pub use crate::host::{Ending, HostNode};
+    pub use crate::host::Ending;
     pub use crate::job::Job;
     pub use crate::limits::machine::raise_open_file_limit;
     pub use crate::observe::{LOG, LogQueue, MetricsPort};

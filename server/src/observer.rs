@@ -1,14 +1,12 @@
 //! Lets the simulator look at a node in each turn, and give its disk time. A real server has the observer `()`, which does nothing.
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::node::Ready;
 
-use crate::host::HostNode;
-
 /// Is called on the node's thread, which does nothing else until the call returns.
-pub trait Observer<D: Disk> {
+pub trait Observer {
     /// The node has recovered from its disk, and has had no turn yet.
-    fn opened(&mut self, _node: &HostNode<D>) {}
+    fn opened(&mut self, _node: &Node) {}
 
     /// Whether the work on the store, such as a compaction, stands still in this turn.
     fn holds_chores(&mut self) -> bool {
@@ -16,16 +14,16 @@ pub trait Observer<D: Disk> {
     }
 
     /// The node has taken the inputs of a turn, and is about to write.
-    fn before_sync(&mut self, _node: &HostNode<D>) {}
+    fn before_sync(&mut self, _node: &Node) {}
 
     /// The turn is durable. Nothing of it has left the node yet.
-    fn after_sync(&mut self, _node: &HostNode<D>, _ready: &Ready) {}
+    fn after_sync(&mut self, _node: &Node, _ready: &Ready) {}
 
     /// The calls of a simulated disk return at once. Their time passes here, before the messages and replies leave.
     fn wait_for_disk(&mut self) -> impl Future<Output = ()>;
 }
 
-impl<D: Disk> Observer<D> for () {
+impl Observer for () {
     fn wait_for_disk(&mut self) -> impl Future<Output = ()> {
         std::future::ready(())
     }

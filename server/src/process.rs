@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::disk::AnyDisk;
 use engine::disk::Disk;
 use engine::plugin::Plugins;
 use engine::raft::NodeId;
@@ -34,8 +35,8 @@ use crate::settings::SharedSettings;
 const FAREWELL: Duration = Duration::from_secs(2);
 
 /// A node that is open, and does not run yet.
-pub struct Process<D: Disk, O = ()> {
-    host: Box<Host<D, O>>,
+pub struct Process<O = ()> {
+    host: Box<Host<O>>,
     hub: Hub,
     reception: Reception,
     gate: Gate,
@@ -53,11 +54,11 @@ pub struct Listeners {
     pub peers: Vec<Box<dyn Listener>>,
 }
 
-impl<D: Disk> Process<D> {
+impl Process {
     /// Opens the node on a disk. `sql` and `peer` are the addresses that its listeners are bound to.
     pub async fn open(
         runtime: Arc<dyn Runtime>,
-        disk: D,
+        disk: AnyDisk,
         settings: SharedSettings,
         sql: SocketAddr,
         peer: Option<SocketAddr>,
@@ -67,11 +68,11 @@ impl<D: Disk> Process<D> {
     }
 }
 
-impl<D: Disk, O: Observer<D>> Process<D, O> {
+impl<O: Observer> Process<O> {
     /// Like [`Process::open`], with an observer of the node's turns.
     pub async fn open_observed(
         runtime: Arc<dyn Runtime>,
-        disk: D,
+        disk: AnyDisk,
         settings: SharedSettings,
         sql: SocketAddr,
         peer: Option<SocketAddr>,
@@ -105,8 +106,7 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
         let start = |addresses| Cluster::start(place, description.clone(), addresses, &network, &hub, departed);
         let cluster = addresses.map(start).transpose()?;
         let reception = Reception::new(network, cluster.as_ref(), hub.clone());
-        let mut host = Host::open(&disk, &description, cluster, &hub, messages, plugins, observer)?;
-        host.offer_settings(&hub.settings);
+        let host = Host::open(&disk, &description, cluster, &hub, messages, plugins, observer)?;
         let gate = gate.within(Shares::new(disk.open_file_limit(), host.engine()));
         Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
     }
@@ -120,7 +120,7 @@ impl<D: Disk, O: Observer<D>> Process<D, O> {
     pub async fn run(
         self,
         listeners: Listeners,
-        start_job: impl Fn(Job<D>),
+        start_job: impl Fn(Job),
         ready: oneshot::Sender<NodeId>,
         end: impl Future<Output = ()> + Send + 'static,
     ) -> Result<Ending, Error> {

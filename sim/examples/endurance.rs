@@ -9,8 +9,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use engine::disk::AnyDisk;
 use engine::node::protocol::{Body, Reply, ReplyBody, Request, next_transaction};
-use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
+use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Tuning};
 use engine::raft::{self, Plan, Role};
 use engine::sql::types::Value;
 use engine::storage::{AnyStorage, BTree, BTreeOptions};
@@ -26,7 +27,7 @@ const UPDATE: &str = "INSERT INTO t VALUES ($1 % 10000, repeat('x', 100)) ON CON
 const GROW: &str = "INSERT INTO t VALUES ($1 + 10000, repeat('x', 1024))";
 
 struct Host {
-    node: Node<SimDisk, AnyStorage<SimDisk>>,
+    node: Node,
     disk: SimDisk,
     inbox: Vec<Input>,
     busy_until_ns: u64,
@@ -55,15 +56,18 @@ impl Cluster {
     fn start(&mut self, id: u8) -> Result<()> {
         let disk = SimDisk::new(DiskOptions::default(), stream(1, "disk", id.into()));
         if id <= 5 { node::format(&disk) } else { node::format_joining(&disk, 1) }?;
-        let (peers, raft, gateway) =
-            ((1..=5).filter(|&peer| peer != id).collect(), raft::Options::default(), GatewayOptions::default());
-        let config = Config { id, peers, raft, gateway, flush_every: 1_000, retention: Some(10_000), buggify: 0 };
+        let config = Config {
+            peers: (1..=5).filter(|&peer| peer != id).collect(),
+            raft: raft::Options::default(),
+            gateway: GatewayOptions::native(),
+            retention: Some(10_000),
+            tuning: Tuning { log_margin: Some(1 << 20), outcome_retention: Some(10_000), ..Tuning::passive() },
+            ..Config::new(id)
+        };
         let options = || BTreeOptions { log_bytes: 4 << 20, ..BTreeOptions::default() };
-        let mut node = Node::open(config, disk.clone(), id.into(), |_| {
+        let node = Node::open(config, AnyDisk::local(disk.clone()), id.into(), &mut |disk, _| {
             BTree::open(disk.clone(), "store", options()).map(AnyStorage::BTree)
         })?;
-        node.limit_log(1 << 20);
-        node.expire_outcomes(10_000);
         self.hosts.insert(id, Host { node, disk, inbox: Vec::new(), busy_until_ns: 0 });
         Ok(())
     }

@@ -118,7 +118,7 @@ mod tests {
         static BUG: Scalar = Scalar::new("bug", &[], DataType::Boolean, |_| panic!("this is a test"));
         let (mut failure, mut went_on) = (String::new(), false);
         let run = || {
-            let database = engine::Database::in_memory();
+            let database = engine::Database::transient();
             database.add_function(&BUG).unwrap();
             resume_caught_panic();
             failure = database.session().execute("SELECT bug()").unwrap_err().to_string();

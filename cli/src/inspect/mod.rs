@@ -11,6 +11,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use engine::disk::AnyDisk;
 use engine::disk::DeferringDisk;
 use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::plugin::Plugins;
@@ -73,7 +74,7 @@ pub fn run(arguments: &Arguments, plugins: &Plugins) -> anyhow::Result<ExitCode>
     };
     let key = key.read()?;
     // Opening a store recovers it, which must not change its files.
-    let disk = DeferringDisk::dry_run(directory::files_to_read(directory, key.as_ref())?);
+    let disk = AnyDisk::new(DeferringDisk::dry_run(directory::files_to_read(directory, key.as_ref())?));
     let checks = *check || svg.is_some();
     if checks && content == Content::Node {
         directory::check_start(directory, key.as_ref(), plugins)

@@ -20,7 +20,7 @@ pub trait Parallel {
 }
 
 /// The workers of a host for a store.
-pub type StoreWorkers<'a, S> = &'a dyn Workers<Latch<Store<S>>>;
+pub type StoreWorkers<'a, S = engine_storage::AnyStorage> = &'a dyn Workers<Latch<Store<S>>>;
 
 pub(super) struct Team<'a, S: Storage> {
     pub reader: Reader<'a, S>,

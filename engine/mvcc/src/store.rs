@@ -41,7 +41,7 @@ use super::{Commit, Conflict, Cursor, Error, PackedKeys, ROWS, Scan, Snapshot, T
 use engine_base::{check, disk};
 use engine_storage::{Batch, Entry, KeyRange, Pair, Progress, Storage};
 
-pub struct Store<S: Storage> {
+pub struct Store<S: Storage = engine_storage::AnyStorage> {
     storage: S,
     applied: Version,
     watermark: Version,

@@ -3,12 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use engine::disk::Disk;
 use engine::node::protocol::{Reply, ReplyBody, Request};
 use engine::node::{self, Node, Parsed};
 use engine::sql::monitor::Monitor;
 use engine::sql::{Description, Inbox, Notice, Reported, SessionState};
-use engine::storage::Storage;
 
 use crate::checks::NodeView;
 use crate::stream::size_of_output;
@@ -38,7 +36,7 @@ impl fmt::Debug for NewMonitor {
 
 impl Call {
     /// Gives the request to a node. Its reply comes from a later turn.
-    pub fn submit<D: Disk, S: Storage>(self, node: &mut Node<D, S>) -> Result<(), node::Error> {
+    pub fn submit(self, node: &mut Node) -> Result<(), node::Error> {
         if let Some(NewMonitor(monitor)) = self.monitor {
             node.monitor(self.request.client, monitor);
         }
@@ -74,7 +72,7 @@ pub struct Response {
 
 impl Response {
     /// Completes a reply that a node has handed out in its last turn.
-    pub fn collect<D: Disk, S: Storage>(node: &mut Node<D, S>, reply: Arc<Reply>) -> Self {
+    pub fn collect(node: &mut Node, reply: Arc<Reply>) -> Self {
         let is_checked = should_check!("a connection knows the state of its transaction");
         let rows = if let ReplyBody::Executed { output, .. } = &reply.body { size_of_output(output) } else { 0 };
         let state = node.session_state(reply.client);

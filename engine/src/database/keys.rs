@@ -3,7 +3,7 @@
 //! ```
 //! use engine::Database;
 //!
-//! let database = Database::in_memory();
+//! let database = Database::transient();
 //! database.update(|keys| {
 //!     keys.set("user/1", "Ada")?;
 //!     keys.set("user/2", "Grace")

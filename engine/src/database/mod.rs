@@ -76,12 +76,21 @@ impl Default for DatabaseOptions {
 }
 
 /// A handle to a database. Clones share the database.
-pub struct Database<S: Storage>(Arc<Shared<S>>);
+pub struct Database<S: Storage = AnyStorage>(Arc<Shared<S>>);
 
 impl Database<Memory> {
     /// An empty database, which is dropped with its last handle or session.
     pub fn in_memory() -> Self {
         Self::on(Memory::new(), DatabaseOptions::default()).unwrap_or_else(|error| unreachable!("it is empty: {error}"))
+    }
+}
+
+impl Database {
+    /// Like [`Database::in_memory`], with the type of a database on an [`AnyDisk`](disk::AnyDisk). A program that has both then
+    /// compiles the database once.
+    pub fn transient() -> Self {
+        Self::on(AnyStorage::in_memory(), DatabaseOptions::default())
+            .unwrap_or_else(|error| unreachable!("it is empty: {error}"))
     }
 }
 

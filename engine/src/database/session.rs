@@ -29,7 +29,7 @@ trait Work<S: Storage, T>: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T> 
 
 impl<S: Storage, T, F: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>> Work<S, T> for F {}
 
-pub struct Session<S: Storage> {
+pub struct Session<S: Storage = crate::storage::AnyStorage> {
     shared: Arc<Shared<S>>,
     /// Identifies the session in the numbers of its rows.
     number: u64,

@@ -9,13 +9,12 @@ use std::sync::Arc;
 use super::census::{Census, Prefix};
 use super::job::{Canceller, Done, Job, Place};
 use super::protocol::ClientId;
-use super::{Command, Error, Node, Retention};
-use crate::disk::Disk;
+use super::{Command, Error, Node};
 use crate::mvcc::{Isolation, Txn, Version};
 use crate::raft::Role;
 use crate::sql::executor::Settings;
 use crate::sql::{self, Estimates, Failure, Options, Prepared, Variables};
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 knob! {
     /// A table gets new statistics when more rows than this have changed, besides a tenth of all. Both are PostgreSQL's defaults.
@@ -30,8 +29,6 @@ knob! {
 
 #[derive(Default)]
 pub(super) struct Analysis {
-    /// `None` leaves statistics to ANALYZE.
-    pause_ticks: Option<u64>,
     /// No job begins before this tick.
     not_before: u64,
     running: Option<Running>,
@@ -55,20 +52,15 @@ impl Analysis {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the node renew the statistics of tables that have changed, with a pause of so many ticks between two rounds. The host
-    /// must run [jobs](Job). The node then also [follows its readers](Node::follow_readers).
-    pub fn renew_statistics(&mut self, pause_ticks: u64) {
-        if self.collector.is_none() {
-            self.follow_readers(Retention::default());
-        }
-        self.analysis.pause_ticks = Some(pause_ticks);
-        self.analysis.not_before = self.gateway.now.saturating_add(pause_ticks);
+impl Node {
+    /// Begins the pause before the next round.
+    pub(super) fn postpone_analysis(&mut self) {
+        self.analysis.not_before = self.gateway.now.saturating_add(self.config.tuning.analyze_ticks.unwrap_or(0));
     }
 
     pub(super) fn begin_analysis(&mut self, census: &mut Census) {
-        let Analysis { pause_ticks, not_before, running } = &mut self.analysis;
-        let is_due = pause_ticks.is_some() && running.is_none() && *not_before <= self.gateway.now;
+        let Analysis { not_before, running } = &mut self.analysis;
+        let is_due = self.config.tuning.analyze_ticks.is_some() && running.is_none() && *not_before <= self.gateway.now;
         if !is_due || self.raft.role() != Role::Leader || !self.gateway.has_space(0) {
             return;
         }
@@ -104,7 +96,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         };
         // The rest of a round follows at once.
         if proposed.is_err() || tables.len() < TABLES.get() {
-            self.analysis.not_before = self.gateway.now.saturating_add(self.analysis.pause_ticks.unwrap_or(0));
+            self.postpone_analysis();
         }
         if let (Err(error), Some(collector)) = (proposed, &mut self.collector) {
             tracing::info!(%error, "statistics are renewed later");

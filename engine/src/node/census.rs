@@ -11,7 +11,6 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::mvcc::{self, Count, Store, Version, Written};
-use crate::storage::Storage;
 
 /// The part that all keys of a table begin with.
 pub(super) type Prefix = Vec<u8>;
@@ -65,7 +64,7 @@ impl Census {
     }
 
     /// Counts some more versions, unless the count is paused. Returns whether the next step should follow at once.
-    pub fn step<S: Storage>(&mut self, store: &Store<S>, is_urgent: impl Fn() -> bool) -> Result<bool, mvcc::Error> {
+    pub fn step(&mut self, store: &Store, is_urgent: impl Fn() -> bool) -> Result<bool, mvcc::Error> {
         let Some(prefix) = self.due.front().filter(|_| !self.is_paused) else { return Ok(false) };
         let table = self.tables.get_mut(prefix).expect("a table stays while it is due");
         let count = match &mut self.count {

@@ -4,13 +4,11 @@
 //! makes each recovery longer. So a node also begins one when an interval has passed, unless its store is unchanged.
 
 use super::{Error, Node};
-use crate::disk::Disk;
 use crate::mvcc::Version;
 use crate::storage::{Checkpoint, Progress, Storage};
 
 #[derive(Default)]
 pub(super) struct TimedCheckpoints {
-    interval_ticks: Option<u64>,
     /// The tick at which the last one has ended.
     ended: u64,
     /// The applied position when it began, and how far garbage was collected. `None` if it has failed, or if there was none.
@@ -24,13 +22,7 @@ impl TimedCheckpoints {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Sets the ticks between two checkpoints of a store that changes. A new interval counts from the end of the last checkpoint.
-    /// With `None`, the default, only the size of the log and CHECKPOINT begin one.
-    pub fn checkpoint_every(&mut self, ticks: Option<u64>) {
-        self.checkpoints.interval_ticks = ticks;
-    }
-
+impl Node {
     /// Returns whether the next turn should follow at once.
     pub(super) fn continue_timed_checkpoint(&mut self) -> Result<bool, Error> {
         if !self.checkpoints.is_running() {
@@ -49,7 +41,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     fn begin_checkpoint_if_due(&mut self) -> Result<(), Error> {
-        let TimedCheckpoints { interval_ticks, ended, covered, .. } = self.checkpoints;
+        let TimedCheckpoints { ended, covered, .. } = self.checkpoints;
+        let interval_ticks = self.config.tuning.checkpoint_ticks;
         if interval_ticks.is_none_or(|ticks| self.gateway.now - ended < ticks.max(1)) || self.raft.lacks_state() {
             return Ok(());
         }

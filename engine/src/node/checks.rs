@@ -12,11 +12,9 @@ use super::protocol::ClientId;
 use super::readers::{Needs, ReadersReport};
 use super::session::{Session, Waiting};
 use super::{Command, Error, Node, Retention, Wait};
-use crate::disk::Disk;
 use crate::mvcc::Version;
 use crate::raft::{Index, Role};
 use crate::sql::{self, Limits, Statement};
-use crate::storage::Storage;
 
 /// Follows a request apart from the groups of `reads`. Only a question that was asked after its arrival can confirm its snapshot.
 pub(super) struct Confirmation {
@@ -41,7 +39,7 @@ impl Session {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// To be called when all timers have had their tick.
     pub(super) fn check_timers(&self) {
         let Gateway { now, options, sessions, reads, .. } = &self.gateway;

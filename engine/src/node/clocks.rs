@@ -18,10 +18,8 @@ use std::collections::BTreeMap;
 
 use super::past::Trust;
 use super::{Command, Node};
-use crate::disk::Disk;
 use crate::mvcc::{Era, Time};
 use crate::raft::{NodeId, Role};
-use crate::storage::Storage;
 
 /// A clock may be so far from the median. Then two clocks are never far enough apart to begin an era.
 const TOLERANCE_MS: u64 = Era::TOLERANCE_MS / 2;
@@ -85,7 +83,7 @@ impl Clocks {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Like [`Node::tell_time`], for a clock that may be wrong, and may jump in both directions. The node checks it against the
     /// last commit, and against the peers with which it exchanges [signals](super::Signal). `steady_ms` is the reading of a clock
     /// that never jumps.

@@ -15,7 +15,6 @@ use super::{Error, Ready};
 use crate::encoding;
 use crate::mvcc::{Commit, Effect, PackedKeys, StageId, Txn, View};
 use crate::sql::{self, Notification, Output, Signals, SqlState, Variables};
-use crate::storage::Storage;
 
 knob! {
     /// No commit is proposed that leaves less space on the disk. Elections and questions take some too, and other programs.
@@ -53,13 +52,13 @@ pub(super) fn unencodable(error: &encoding::Error) -> sql::Error {
 
 impl Gateway {
     /// COMMIT of the transaction that the session had open.
-    pub(super) fn commit_open<S: Storage>(
+    pub(super) fn commit_open(
         &mut self,
         client: ClientId,
         transaction: u64,
         mut txn: Txn,
         variables: Option<Variables>,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         let session = self.session(client);
@@ -97,11 +96,11 @@ impl Gateway {
     /// COMMIT of a transaction that is not open here. An earlier COMMIT may have taken effect, or may still be on its
     /// way. If the client's record does not tell, a Resolve command settles it: it aborts the transaction, unless the
     /// commit stands before it in the log.
-    pub(super) fn settle_lost<S: Storage>(
+    pub(super) fn settle_lost(
         &mut self,
         client: ClientId,
         transaction: u64,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         if let Some(outcome) = machine.outcome(client, transaction)? {
@@ -251,7 +250,7 @@ impl Gateway {
     }
 
     /// Takes a transaction's outcome from the log, and answers its client if it waits on this gateway.
-    pub fn settle<S: Storage>(&mut self, applied: Applied, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+    pub fn settle(&mut self, applied: Applied, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         let Applied { client, transaction: decided, outcome } = applied;
         // Every replica sees the outcome; only the gateway that proposed the transaction answers.
         let Some(session) = self.sessions.get_mut(&client) else { return Ok(()) };

@@ -5,7 +5,7 @@ use super::snapshot::{self, Download, Install, SnapshotMessage, Uploads};
 use super::{Error, Node, Repair};
 use crate::disk::Disk;
 use crate::raft::{Entry, Index};
-use crate::storage::{self, Compression, Storage};
+use crate::storage::{self, Storage};
 
 /// A leader keeps up to this many margins of entries for a follower that it hears, or as much as its store has. Beyond that,
 /// a snapshot is cheaper.
@@ -15,31 +15,25 @@ const PATIENCE: u32 = 8;
 /// The bytes that a compaction leaves for the flush of the store.
 const FLUSH_SPACE: u64 = 256 << 10;
 
-pub(super) struct Compaction<D: Disk> {
-    /// `None` keeps the whole log.
-    margin: Option<u64>,
+pub(super) struct Compaction {
     /// What was committed and applied when the last turn ended. Observers may still ask for later entries.
     reported: Index,
     is_due: bool,
     /// The plain size of the log after the last attempt. A host without ticks gets the next one by growth.
     checked: u64,
     seed: u64,
-    /// How the node wants the chunks that it downloads.
-    compression: Compression,
     uploads: Uploads,
-    download: Option<Download<D>>,
-    install: Option<Install<D>>,
+    download: Option<Download>,
+    install: Option<Install>,
 }
 
-impl<D: Disk> Compaction<D> {
+impl Compaction {
     pub fn new(seed: u64) -> Self {
         Self {
-            margin: None,
             reported: 0,
             is_due: false,
             checked: 0,
             seed,
-            compression: Compression::None,
             uploads: Uploads::default(),
             download: None,
             install: None,
@@ -60,23 +54,7 @@ impl<D: Disk> Compaction<D> {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the node compact its log from now on. It keeps `margin` bytes of applied entries for slow followers, and up to as
-    /// many again. A damaged store can then be repaired only from a peer. With a store in memory, this has no effect.
-    pub fn limit_log(&mut self, margin: u64) {
-        self.compaction.margin = (!self.machine.store().storage().is_volatile()).then_some(margin);
-    }
-
-    /// Sets how the node stores its log and the snapshots that it downloads, from now on. The default is no compression.
-    ///
-    /// Each node reads both forms, so this can differ between nodes and between starts. The margin of [`Node::limit_log`] counts
-    /// bytes without compression. A program from before compression would take the log for damaged, so the host must keep
-    /// such a program away from the disk.
-    pub fn compress(&mut self, compression: Compression) {
-        self.log.compress(compression);
-        self.compaction.compression = compression;
-    }
-
+impl Node {
     /// A step check, for the end of a tick.
     pub(super) fn check_snapshot_timers(&self) {
         let Compaction { uploads, download, install, .. } = &self.compaction;
@@ -157,7 +135,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// The index up to which the log should be dropped now.
     fn next_base(&self) -> Option<Index> {
-        let margin = self.compaction.margin.map(|margin| self.gateway.space.log_margin(margin));
+        let margin = self.log_margin().map(|margin| self.gateway.space.log_margin(margin));
         let margin = margin.filter(|margin| self.log.plain_size() / 2 > *margin)?;
         let applied = self.raft.entries(self.raft.base_index() + 1, self.compaction.reported);
         let most = margin.saturating_mul(MARGINS_FOR_FOLLOWERS).max(self.machine.store().storage().status().size);
@@ -179,10 +157,9 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     /// Sends the chunks of snapshots, asks for the next one, or installs the next part. To be called when the log is durable.
     pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
-        let is_quarantined = self.is_quarantined();
+        let (is_quarantined, margin) = (self.is_quarantined(), self.log_margin());
         let state = &mut self.compaction;
-        state.is_due |=
-            state.margin.is_some_and(|margin| self.log.plain_size().saturating_sub(state.checked) / 2 > margin);
+        state.is_due |= margin.is_some_and(|margin| self.log.plain_size().saturating_sub(state.checked) / 2 > margin);
         state.reported = self.machine.applied().min(self.raft.commit_index());
         while let Some(request) = state.uploads.next_request() {
             let answer = if is_quarantined {
@@ -196,7 +173,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
             && let Some(least) = self.raft.wanted_snapshot().filter(|_| self.gateway.space.allows_download())
             && let Some(request) = download.request(self.config.id, least)
         {
-            let requests = request.wish_for(state.compression).into_iter().chain([request]);
+            let requests = request.wish_for(self.config.tuning.compression).into_iter().chain([request]);
             self.out.messages.extend(requests.map(|request| Message::Snapshot(Box::new(request))));
         }
         if let Some(install) = &mut state.install

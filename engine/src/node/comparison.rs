@@ -19,10 +19,8 @@ use serde::{Deserialize, Serialize};
 
 use super::signals::Content;
 use super::{Error, Node, ReplicaState};
-use crate::disk::Disk;
 use crate::mvcc::{self, Checksum, ChecksumScan, Version};
 use crate::raft::{NodeId, Role, Term};
-use crate::storage::Storage;
 
 knob! {
     /// How many bytes a node reads in a tick. Small in tests, so that a few rows take several steps.
@@ -102,7 +100,7 @@ impl Comparison {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// The position at which this process has last finished a comparison of all its data, without a difference.
     pub fn compared_index(&self) -> Option<Version> {
         self.comparison.compared

@@ -13,9 +13,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{Error, Node};
-use crate::disk::Disk;
 use crate::raft::{Entry, Envelope, Forgot, Index, Message, NodeId, Raft, Term};
-use crate::storage::Storage;
 
 /// A leader sends fingerprints for so many terms.
 const TERMS: usize = 32;
@@ -41,7 +39,7 @@ impl Fingerprint {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Tells the voters that the host has stored for the node's next start. They decide whether it can recover then.
     pub fn tell_voters(&mut self, voters: &BTreeSet<NodeId>) {
         self.can_be_spared = Raft::can_spare_one(self.config.id, voters);

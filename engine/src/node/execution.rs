@@ -14,17 +14,16 @@ use crate::mvcc::Version;
 use crate::sql::locking::Next;
 use crate::sql::types::Value;
 use crate::sql::{self, Failure, Prepared, Signals, SqlState};
-use crate::storage::Storage;
 
 impl Gateway {
     /// Runs a statement in the session's open transaction. See [`Job::advance`].
-    pub(super) fn run_in_open<S: Storage>(
+    pub(super) fn run_in_open(
         &mut self,
         client: ClientId,
         statement: Arc<Prepared>,
         params: Vec<Value>,
         advance: Option<Version>,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         let session = self.session(client);
@@ -58,7 +57,7 @@ impl Gateway {
     }
 
     /// Runs a statement at once. If it needs too many steps or temporary files, hands it out as a job instead.
-    pub(super) fn run<S: Storage>(&mut self, mut job: Job, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+    pub(super) fn run(&mut self, mut job: Job, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         if let Some(error) = self.interruption(job.client, &job.variables) {
             return self.answer(job.refuse(error), out);
         }

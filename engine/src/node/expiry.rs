@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::protocol::{ClientId, first_transaction_at};
 use super::{Command, Error, Node};
-use crate::disk::Disk;
 use crate::raft::Role;
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 knob! {
     /// How many records one command examines.
@@ -25,16 +24,7 @@ pub(super) struct Expiry {
     pub next: Option<ClientId>,
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the outcomes of transactions expire, between half of `positions` and twice as many log entries after they began.
-    /// Nodes that [follow their readers](Node::follow_readers) wait for the transactions that are under way.
-    /// All clients must then take their numbers from [`super::protocol::next_transaction`].
-    /// All members must run a program that has this call.
-    pub fn expire_outcomes(&mut self, positions: u64) {
-        // The commands of the expiry take positions too.
-        self.gateway.outcome_retention = Some(positions.max(16));
-    }
-
+impl Node {
     pub(super) fn propose_expiry(&mut self) -> Result<(), Error> {
         let Some(retention) = self.gateway.outcome_retention.filter(|_| self.raft.role() == Role::Leader) else {
             return Ok(());

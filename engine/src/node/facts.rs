@@ -10,13 +10,11 @@ use super::job::Done;
 use super::protocol::ClientId;
 use super::session::Waiting;
 use super::{Error, Node};
-use crate::disk::Disk;
 use crate::sql::inputs::Inputs;
 use crate::sql::locking::Next;
 use crate::sql::monitor::{Facts, Monitor, Monitored, NodeFacts, WaitEvent};
-use crate::storage::Storage;
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Lets the statements of a connected client see their server. The host must then answer [`Node::wants_facts`].
     pub fn monitor(&self, client: ClientId, monitor: Arc<dyn Monitor>) {
         if let Some(inputs) = self.gateway.inputs(client) {

@@ -16,7 +16,6 @@ use super::answers::{executed, settled};
 use super::command::Abort;
 use super::job::{Job, Place};
 use super::journal::{GatewayEvent, Journal};
-use super::leaderless::Patience;
 use super::locks::{Call, Link};
 use super::machine::Machine;
 use super::past::{Past, Times, Trust, past};
@@ -37,8 +36,7 @@ use crate::plugin::Plugins;
 use crate::raft::{Index, NodeId, Raft};
 use crate::sql::inputs::Inputs;
 use crate::sql::types::Value;
-use crate::sql::{self, Failure, Kind, Locking, Output, ParsedStatements, SqlState, Step};
-use crate::storage::Storage;
+use crate::sql::{self, Failure, Kind, Locking, Output, SqlState, Step};
 use engine_base::mix::splitmix64;
 
 pub(super) struct Gateway {
@@ -82,8 +80,8 @@ pub(super) struct Gateway {
     pub(super) plugins: Plugins,
     /// The clients whose statements have stopped for facts about the server.
     pub(super) wanting_facts: Vec<ClientId>,
-    /// `None` waits for a leader for ever.
-    pub(super) patience: Option<Patience>,
+    /// The last tick at which a leader was known, or the node was stranded.
+    pub(super) led_at: u64,
     pub(super) vacuums: Vacuums,
 }
 
@@ -125,13 +123,9 @@ impl Gateway {
             learned: Arc::default(),
             plugins: Plugins::default(),
             wanting_facts: Vec::new(),
-            patience: None,
+            led_at: 0,
             vacuums: Vacuums::default(),
         }
-    }
-
-    pub fn share_statements(&mut self, shared: Arc<ParsedStatements>) {
-        self.statements.share(shared);
     }
 
     pub fn connections(&self) -> usize {
@@ -188,7 +182,7 @@ impl Gateway {
     }
 
     /// Releases the requests that wait for a time which the log has now passed.
-    pub fn time_passed<S: Storage>(&mut self, machine: &Machine<S>) {
+    pub fn time_passed(&mut self, machine: &Machine) {
         while self.times.under_way() > 0
             && let Some(waiting) = self.times.take_passed(machine.store().time())
         {
@@ -196,12 +190,7 @@ impl Gateway {
         }
     }
 
-    pub fn request<S: Storage>(
-        &mut self,
-        request: Request,
-        machine: &Machine<S>,
-        out: &mut Ready,
-    ) -> Result<(), Error> {
+    pub fn request(&mut self, request: Request, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         let Request { client, connection, request, body } = request;
         if let Body::Connect = body {
             self.connect(client, request, out);
@@ -302,7 +291,7 @@ impl Gateway {
     }
 
     #[expect(clippy::too_many_arguments, reason = "the fields of one request, and the node's parts")]
-    fn execute<S: Storage>(
+    fn execute(
         &mut self,
         client: ClientId,
         sql: &Arc<str>,
@@ -310,7 +299,7 @@ impl Gateway {
         transaction: u64,
         begun: bool,
         retry: bool,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         let state = &mut self.session(client).state;
@@ -398,11 +387,11 @@ impl Gateway {
     }
 
     /// Lets the first request of a transaction wait for its snapshot, unless it is [held](super::Node::hold_transactions) or redirected.
-    pub(super) fn begin_transaction<S: Storage>(
+    pub(super) fn begin_transaction(
         &mut self,
         client: ClientId,
         execution: Execution,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) {
         if let Some(held) = &mut self.reads.held {
@@ -451,7 +440,7 @@ impl Gateway {
     }
 
     /// Runs the requests whose read index the replica has applied.
-    pub fn run_reads<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+    pub fn run_reads(&mut self, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         if !self.reads.has_confirmed() {
             return Ok(());
         }
@@ -464,12 +453,12 @@ impl Gateway {
     }
 
     /// Runs a waiting request at a snapshot, unless its client has sent a newer one.
-    fn run_at<S: Storage>(
+    fn run_at(
         &mut self,
         client: ClientId,
         request: u64,
         snapshot: Version,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         let Some(session) = self.sessions.get_mut(&client).filter(|session| session.request == request) else {

@@ -7,7 +7,6 @@
 use super::protocol::Message;
 use super::{Error, Input, Node};
 use crate::disk::Disk;
-use crate::storage::Storage;
 
 /// Work can come up without an event: jobs replace pages of the pool, and a full disk gets space for a compaction.
 const TICKS_PER_LOOK: u64 = 8;
@@ -21,7 +20,7 @@ pub(super) enum Activity {
     Idle,
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     pub(super) fn note_activity(&mut self, input: &Input) {
         match input {
             Input::Tick if self.activity == Activity::Idle && self.gateway.now.is_multiple_of(TICKS_PER_LOOK) => {

@@ -8,18 +8,13 @@ use std::num::NonZero;
 
 use super::protocol::{Body, ClientId, ReplyBody, Request, next_transaction};
 use super::{Error, Node};
-use crate::disk::Disk;
 use crate::mvcc::{Isolation, Txn, View};
 use crate::raft::NodeId;
 use crate::sql::{AutomaticIndexes, Failure, IndexTask, SessionId, catch_panic};
-use crate::storage::Storage;
 use engine_base::mix::splitmix64;
 
 #[derive(Default)]
 pub(super) struct Indexing {
-    /// 0 begins no build.
-    limit: usize,
-    pause_ticks: u64,
     /// The tick at which the last round ended.
     idle_since: u64,
     /// Whether the last round has found nothing, and no statement or entry has come since.
@@ -39,26 +34,18 @@ impl Indexing {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the node build the indexes that its queries would gain from, until the database has `limit` of them. It pauses for so many
-    /// ticks before each. The host drops the replies to [`Node::own_client`].
-    pub fn build_advised_indexes(&mut self, limit: usize, pause_ticks: u64) {
-        self.indexing.is_up_to_date &= self.indexing.limit == limit;
-        self.indexing.limit = limit;
-        self.indexing.pause_ticks = pause_ticks;
-    }
-
+impl Node {
     /// The client as which the node builds indexes.
     pub fn own_client(&self) -> ClientId {
         self.indexing.client
     }
 
     pub(super) fn tick_indexing(&mut self) -> Result<(), Error> {
-        let Indexing { limit, pause_ticks, idle_since, .. } = self.indexing;
+        let super::Tuning { automatic_indexes: limit, advisor_ticks, .. } = self.config.tuning;
         if let Some(task) = self.indexing.task.clone() {
             return self.continue_task(task);
         }
-        if limit == 0 || self.indexing.is_up_to_date || self.gateway.now - idle_since < pause_ticks {
+        if limit == 0 || self.indexing.is_up_to_date || self.gateway.now - self.indexing.idle_since < advisor_ticks {
             return Ok(());
         }
         self.indexing.idle_since = self.gateway.now;
@@ -71,8 +58,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
     fn next_task(&mut self) -> Result<Option<IndexTask>, Error> {
         let mut txn = Txn::new(self.machine.applied(), Isolation::default(), true);
-        let Indexing { indexes, limit, .. } = &mut self.indexing;
-        match catch_panic(|| indexes.next(&self.gateway.caches, *limit, &View::new(&self.machine.store(), &mut txn))) {
+        let (indexes, limit) = (&mut self.indexing.indexes, self.config.tuning.automatic_indexes);
+        match catch_panic(|| indexes.next(&self.gateway.caches, limit, &View::new(&self.machine.store(), &mut txn))) {
             Ok(task) => Ok(task),
             Err(Failure::Storage(error)) => Err(error.into()),
             Err(Failure::Sql(error)) => {
@@ -93,7 +80,11 @@ impl<D: Disk, S: Storage> Node<D, S> {
         match &answer.body {
             ReplyBody::Redirected(routes) if routes.must_leave => {}
             ReplyBody::Connected(_) | ReplyBody::Redirected(_) => {
-                session.state.variables().inputs().inspect(|inputs| inputs.build_automatically(indexing.limit));
+                session
+                    .state
+                    .variables()
+                    .inputs()
+                    .inspect(|inputs| inputs.build_automatically(self.config.tuning.automatic_indexes));
                 let transaction = next_transaction(indexing.transaction, self.machine.applied());
                 indexing.transaction = transaction;
                 let body =

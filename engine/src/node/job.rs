@@ -32,7 +32,6 @@ use crate::sql::locking::locks_first;
 use crate::sql::memory::Reservation;
 use crate::sql::types::{Column, Value};
 use crate::sql::{Block, Environment, Error, Failure, Options, Output, Prepared, SqlState, Variables, catch_panic};
-use crate::storage::Storage;
 use engine_base::latch::Latch;
 
 knob! {
@@ -49,9 +48,9 @@ const WRITER_MEMORY: usize = 16 << 20;
 type TakePart<'a> = &'a mut dyn FnMut(Output) -> ControlFlow<()>;
 
 /// The store of a node, for its jobs.
-pub struct Replica<S: Storage>(pub(super) Arc<Latch<Store<S>>>);
+pub struct Replica(pub(super) Arc<Latch<Store>>);
 
-impl<S: Storage> Clone for Replica<S> {
+impl Clone for Replica {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
@@ -179,13 +178,13 @@ impl Place {
 impl Job {
     /// Runs the statement to its end. Calls `pause` before each access to the store and during other long work,
     /// when the node may take inputs.
-    pub fn run<S: Storage>(self, replica: &Replica<S>, pause: &dyn Fn()) -> Done {
+    pub fn run(self, replica: &Replica, pause: &dyn Fn()) -> Done {
         self.run_with(replica, None, pause, None)
     }
 
     /// Like [`Job::run`], but passes the rows of a query on as they come, so that they need no memory. The reply has only the
     /// rows after the last part. If `take` breaks, the query succeeds without more rows.
-    pub fn stream<S: Storage>(self, replica: &Replica<S>, take: TakePart<'_>) -> Done {
+    pub fn stream(self, replica: &Replica, take: TakePart<'_>) -> Done {
         self.run_with(replica, None, &|| {}, Some(take))
     }
 
@@ -201,9 +200,9 @@ impl Job {
 
     /// Like [`Job::run`], or like [`Job::stream`] if there is a `take`. What exceeds `work_mem` continues in `files`,
     /// which are usually the node's [`TemporaryFiles`](super::TemporaryFiles).
-    pub fn run_with<S: Storage>(
+    pub fn run_with(
         self,
-        replica: &Replica<S>,
+        replica: &Replica,
         files: Option<&dyn Spill>,
         pause: &dyn Fn(),
         take: Option<TakePart<'_>>,
@@ -213,10 +212,10 @@ impl Job {
 
     /// Like [`Job::run_with`]. A query may run in parallel on the `workers`.
     #[doc(hidden)]
-    pub fn run_on<S: Storage>(
+    pub fn run_on(
         mut self,
-        workers: Option<StoreWorkers<'_, S>>,
-        replica: &Replica<S>,
+        workers: Option<StoreWorkers<'_>>,
+        replica: &Replica,
         files: Option<&dyn Spill>,
         pause: &dyn Fn(),
         take: Option<TakePart<'_>>,
@@ -265,9 +264,9 @@ impl Job {
     }
 
     /// Runs the statement, unless it has to be a job. Then returns `None`, and the statement has done nothing.
-    pub(super) fn run_at_once<S: Storage>(
+    pub(super) fn run_at_once(
         &mut self,
-        store: &Store<S>,
+        store: &Store,
         gateway: &GatewayOptions,
         jobs_have_files: bool,
     ) -> Option<Result<Output, Failure>> {

@@ -8,10 +8,8 @@ use std::sync::Arc;
 
 use super::Node;
 use super::protocol::{ClientId, Request};
-use crate::disk::Disk;
 use crate::locks::{self, Answer, Owner};
 use crate::raft::{Index, Term};
-use crate::storage::Storage;
 
 #[derive(Clone, Debug)]
 pub enum Event {
@@ -92,7 +90,7 @@ impl Journal {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// For observers: moves the events since the last call to `events`. The first call begins the journal.
     #[doc(hidden)]
     pub fn take_events(&mut self, events: &mut Vec<Event>) {

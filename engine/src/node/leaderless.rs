@@ -12,32 +12,18 @@ use super::gateway::Gateway;
 use super::protocol::ClientId;
 use super::session::Waiting;
 use super::{Error, Node, Ready};
-use crate::disk::Disk;
 use crate::sql::{self, SqlState};
-use crate::storage::Storage;
 
-/// How long a gateway waits for a leader.
-pub(super) struct Patience {
-    limit_ticks: u64,
-    /// The last tick at which a leader was known, or the node was stranded.
-    since: u64,
-}
-
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the requests that need a leader fail, once the node has known none for so many ticks. By default they wait.
-    pub fn limit_wait_for_leader(&mut self, ticks: u64) {
-        self.gateway.patience = Some(Patience { limit_ticks: ticks, since: self.gateway.now });
-    }
-
+impl Node {
     pub(super) fn tick_leaderless(&mut self) -> Result<(), Error> {
         // A full disk can keep a node from hearing its leader. Its clients then get the error for that, see `peer_space`.
         let is_waiting = self.raft.leader().is_none() && !self.is_stranded();
         let gateway = &mut self.gateway;
-        let Some(patience) = &mut gateway.patience else { return Ok(()) };
+        let Some(limit_ticks) = self.config.tuning.leaderless_ticks else { return Ok(()) };
         if !is_waiting {
-            patience.since = gateway.now;
+            gateway.led_at = gateway.now;
         }
-        if gateway.now - patience.since < patience.limit_ticks {
+        if gateway.now - gateway.led_at < limit_ticks {
             return Ok(());
         }
         gateway.give_up_all(&no_quorum(), &mut self.out)

@@ -95,9 +95,9 @@ impl From<&Applied> for Decided {
 }
 
 /// The state machine over a store, which is flushed after every `flush_every` entries.
-pub struct Machine<S: Storage> {
+pub struct Machine {
     /// Jobs read it too.
-    store: Arc<Latch<Store<S>>>,
+    store: Arc<Latch<Store>>,
     /// The index of the last applied entry. The store knows it too, but the node asks for it all the time, and a lock costs
     /// more than the answer.
     applied: Index,
@@ -116,9 +116,9 @@ pub struct Machine<S: Storage> {
     sequence: Option<sequence::State>,
 }
 
-impl<S: Storage> Machine<S> {
+impl Machine {
     /// Continues from the state in `store`. After an upgrade or an expiry, [`Machine::load`] must follow.
-    pub fn new(store: Store<S>, flush_every: u64) -> Self {
+    pub fn new(store: Store, flush_every: u64) -> Self {
         assert!(flush_every > 0, "flush_every must be at least 1");
         let applied = store.applied();
         Self {
@@ -153,16 +153,16 @@ impl<S: Storage> Machine<S> {
         self.version
     }
 
-    pub fn store(&self) -> impl Deref<Target = Store<S>> {
+    pub fn store(&self) -> impl Deref<Target = Store> {
         self.store.read()
     }
 
     /// For the spilled writes of the node's own transactions, which are no replicated state.
-    pub(super) fn store_to_spill(&self) -> impl DerefMut<Target = Store<S>> {
+    pub(super) fn store_to_spill(&self) -> impl DerefMut<Target = Store> {
         self.store.write()
     }
 
-    pub(super) fn replica(&self) -> Replica<S> {
+    pub(super) fn replica(&self) -> Replica {
         Replica(Arc::clone(&self.store))
     }
 
@@ -302,7 +302,7 @@ impl<S: Storage> Machine<S> {
     }
 
     /// Changes the store without an entry, for a snapshot.
-    pub(super) fn replace<T>(&mut self, change: impl FnOnce(&mut Store<S>) -> T) -> T {
+    pub(super) fn replace<T>(&mut self, change: impl FnOnce(&mut Store) -> T) -> T {
         let mut store = self.store.write();
         let result = change(&mut store);
         self.applied = store.applied();

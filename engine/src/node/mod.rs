@@ -25,6 +25,7 @@ mod command;
 mod commits;
 mod compaction;
 mod comparison;
+mod config;
 mod contradiction;
 mod execution;
 mod expiry;
@@ -72,11 +73,11 @@ mod tests;
 pub(crate) mod vacuum;
 mod version;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use backup::{Backup, BackupError, BackupHeader, BackupReader, BackupStep, RestoreError};
 pub use command::{Abort, Command, Outcome};
+pub use config::{Config, Tuning};
 pub use job::{Done, Job, Replica};
 pub use machine::{Applied, Decided, Machine};
 pub use observe::Backlog;
@@ -87,7 +88,7 @@ pub use options::GatewayOptions;
 pub use parsed::Parsed;
 use protocol::{Body, Message, Reply, ReplyBody, Request};
 pub use quarantine::ReplicaState;
-pub use repair::{Freshness, Repair, format, format_joining};
+pub use repair::{Freshness, OpenStore, Repair, format, format_joining};
 pub use rescue::{Rescued, rescue, rescue_at};
 pub use retention::Retention;
 pub use roster::{Roster, RosterChange};
@@ -97,11 +98,10 @@ pub use vacuum::Vacuum;
 pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
-use crate::disk::Disk;
+use crate::disk::AnyDisk;
 use crate::mvcc;
 use crate::raft::{self, HardState, Index, Log, NodeId, Raft};
-use crate::sql::ParsedStatements;
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 use analysis::Analysis;
 use compaction::Compaction;
 use gateway::Gateway;
@@ -112,22 +112,9 @@ use repair::Parts;
 use retention::Collector;
 use version::Versions;
 
-/// How a node is set up. `id` must stay the same for as long as its disk is in use.
-#[derive(Clone, Debug)]
-pub struct Config {
-    pub id: NodeId,
-    /// The other voters with which the cluster was founded. Once the members have changed, the log has them, and these should
-    /// be the other present voters: they decide whether a lost log can be repaired.
-    pub peers: BTreeSet<NodeId>,
-    pub raft: raft::Options,
-    pub gateway: GatewayOptions,
-    /// The store is flushed after this many applied entries, at least 1. A restart applies at most this many again.
-    pub flush_every: u64,
-    /// How many of the latest positions stay readable with AS OF SYSTEM TIME; `None` keeps all. See also [`Retention`].
-    pub retention: Option<u64>,
-    /// The seed of [`Buggify`] in a simulated run; 0 turns it off.
-    pub buggify: u64,
-}
+/// One row cannot be cut into parts, and a node hears nothing during an entry. With peers, a larger one would cost the leader its
+/// lead.
+const MAX_COMMIT_BYTES_WITH_PEERS: usize = 16 << 20;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
@@ -225,17 +212,17 @@ impl From<mvcc::Error> for Error {
     }
 }
 
-pub struct Node<D: Disk, S: Storage> {
+pub struct Node {
     config: Config,
-    disk: D,
+    disk: AnyDisk,
     raft: Raft,
-    log: Log<D>,
+    log: Log<AnyDisk>,
     appended: space::Appended,
-    machine: Machine<S>,
-    compaction: Compaction<D>,
+    machine: Machine,
+    compaction: Compaction,
     backups: backup::Backups,
     versions: Versions,
-    /// `None` unless the node [follows its readers](Node::follow_readers).
+    /// `None` unless the node has a [`Config::history`].
     collector: Option<Box<Collector>>,
     analysis: Analysis,
     checkpoints: checkpoints::TimedCheckpoints,
@@ -268,19 +255,14 @@ pub struct Node<D: Disk, S: Storage> {
     out: Ready,
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Opens a node from its disk. `open_store` opens its store, on the same disk or in memory; entries that the store
     /// lacks are applied again from the log. It is called a second time, for an empty store, if the first store is
     /// damaged or the log is lost. `seed` must differ each time that the node opens.
     ///
     /// # Errors
     /// If the disk fails, or if the log is lost and the peers are no quorum without this node.
-    pub fn open(
-        config: Config,
-        disk: D,
-        seed: u64,
-        open_store: impl FnMut(Freshness) -> Result<S, storage::Error>,
-    ) -> Result<Self, Error> {
+    pub fn open(config: Config, disk: AnyDisk, seed: u64, open_store: OpenStore<'_>) -> Result<Self, Error> {
         let Parts { log, recovered, machine, repair } = repair::open(&config, &disk, seed, open_store)?;
         let raft = Raft::new(config.id, config.peers.clone(), config.raft.clone(), seed, recovered);
         tracing::info!(
@@ -297,7 +279,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
         let mut node = Self {
             compaction: Compaction::new(seed),
             backups: backup::Backups::default(),
-            versions: Versions::default(),
+            versions: Versions::new(config.version),
             collector: None,
             analysis: Analysis::default(),
             checkpoints: checkpoints::TimedCheckpoints::default(),
@@ -330,12 +312,8 @@ impl<D: Disk, S: Storage> Node<D, S> {
         };
         node.resume_install()?;
         node.lead_without_space();
+        node.follow_config();
         Ok(node)
-    }
-
-    /// Uses and extends the parsed statements of other nodes in this process. That only saves time.
-    pub fn share_statements(&mut self, shared: Arc<ParsedStatements>) {
-        self.gateway.share_statements(shared);
     }
 
     /// Sets the time of the host's clock, in milliseconds since 1970, UTC. It should not go backwards. Only AS OF
@@ -363,6 +341,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
                 self.gateway.space.is_current = false;
                 let early = self.buggify.fires(Site::AskEarly);
                 self.gateway.tick(self.raft.leader(), early);
+                self.limit_commits();
                 self.tick_leaderless()?;
                 self.gateway.tick_locks(&mut self.out)?;
                 self.gateway.tick_waits(&mut self.out)?;
@@ -583,11 +562,6 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.out.messages.extend(calls.into_iter().chain(answers).map(|message| Message::Locks(Box::new(message))));
     }
 
-    /// Lets the values of sequences ascend across all nodes that call this. Each statement that needs a value then waits for the log.
-    pub fn let_sequences_ascend(&mut self) {
-        self.gateway.sequences.blocks.ascend();
-    }
-
     /// Proposes to free the values of sequences that this node has reserved, so that a clean shutdown leaves no gaps.
     pub fn release_sequences(&mut self) -> Result<(), Error> {
         self.gateway.release_sequences()
@@ -615,9 +589,10 @@ impl<D: Disk, S: Storage> Node<D, S> {
         self.may_end_sessions = false;
     }
 
-    /// Replaces [`GatewayOptions::max_commit_bytes`].
-    pub fn limit_commits(&mut self, bytes: usize) {
-        self.gateway.options.max_commit_bytes = bytes;
+    fn limit_commits(&mut self) {
+        let has_peers = self.raft.members().others(self.config.id).next().is_some();
+        let most = if has_peers { MAX_COMMIT_BYTES_WITH_PEERS } else { usize::MAX };
+        self.gateway.options.max_commit_bytes = self.config.gateway.max_commit_bytes.min(most);
     }
 
     /// See [`Raft::change_members`].
@@ -671,7 +646,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     /// The node's store, for [`Job::run`].
-    pub fn replica(&self) -> Replica<S> {
+    pub fn replica(&self) -> Replica {
         self.machine.replica()
     }
 }

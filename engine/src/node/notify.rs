@@ -12,9 +12,7 @@ use super::Node;
 use super::gateway::Gateway;
 use super::protocol::ClientId;
 use super::session::Session;
-use crate::disk::Disk;
 use crate::sql::{Delivery, Inbox};
-use crate::storage::Storage;
 
 impl Session {
     pub fn inbox(&self) -> &Arc<Inbox> {
@@ -39,7 +37,7 @@ impl Gateway {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Where the notifications for a client's session arrive. They are of committed entries, so they need not wait for
     /// [`Node::ready`].
     pub fn inbox(&self, client: ClientId) -> Option<Arc<Inbox>> {

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use super::locks::LockManager;
 use super::session::Waiting;
 use super::{Machine, Node, protocol};
-use crate::disk::Disk;
 use crate::mvcc::Time;
 use crate::raft;
 use crate::sql::SessionState;
-use crate::storage::Storage;
 
 /// What a node holds for requests that are not done. Without new requests, all of it is 0 after a while.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +41,7 @@ pub enum Wait {
     Forgotten,
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// For observers: what the newest request of a client waits for. `None` if it has its answer.
     #[doc(hidden)]
     pub fn wait_of(&self, client: protocol::ClientId) -> Option<Wait> {
@@ -76,7 +74,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     }
 
     /// For observers.
-    pub fn machine(&self) -> &Machine<S> {
+    pub fn machine(&self) -> &Machine {
         &self.machine
     }
 

@@ -9,7 +9,7 @@ use crate::sql::{Locking, Options, Variables};
 const NO_JOBS: usize = 1 << 40;
 
 knob! {
-    /// The default of [`GatewayOptions::steps_at_once`]. It is higher than all limits of statements, but a simulation can
+    /// The most for [`GatewayOptions::steps_at_once`]. It is higher than all limits of statements, but a simulation can
     /// make jobs of the shortest ones.
     STEPS_AT_ONCE = "node.steps_at_once", NO_JOBS, at least 0
 }
@@ -40,10 +40,10 @@ pub struct GatewayOptions {
     pub locking: Locking,
     /// The dialect that a session starts with.
     pub dialect: Dialect,
-    /// The most bytes in one commit's command.
+    /// The most bytes in one commit's command. With peers, the limit is 16 MiB at most.
     pub max_commit_bytes: usize,
     /// A commit that writes more bytes goes through the log in parts of about this size, and the writes of a large transaction
-    /// leave the memory while it runs. All members must run a program that knows such parts. By default, with 1 GiB or more, each
+    /// leave the memory while it runs. With 1 GiB or more, each
     /// commit is one command.
     pub commit_part_bytes: usize,
     /// About the most bytes of a transaction's writes and locks in memory. Beyond a third of this its writes spill, if commits are
@@ -52,8 +52,8 @@ pub struct GatewayOptions {
     /// The most parsed statements kept for reuse.
     pub cached_statements: usize,
     /// A statement that needs more steps is handed out as a [job](super::Job), which the host must run. A row is a
-    /// step, and so are 128 bytes that functions touch. By default no statement is a job, and `statement_timeout` then
-    /// counts steps.
+    /// step, and so are 128 bytes that functions touch. From 2^40 on, no statement is a job, and
+    /// `statement_timeout` counts steps.
     pub steps_at_once: u64,
     /// The settings that a session starts with.
     pub statements: Options,
@@ -83,8 +83,39 @@ impl GatewayOptions {
     }
 }
 
+/// What the server ships, for clients of PostgreSQL's protocol.
 impl Default for GatewayOptions {
     fn default() -> Self {
+        let native = Self::native();
+        // A long statement disturbs nobody, and its client can cancel it.
+        let settings = Settings { steps: Settings::UNLIMITED.steps, ..native.statements.settings };
+        Self {
+            // The locks of a silent node are released after three times as long, which is 1.5 s.
+            resend_ticks: 20,
+            // The host ends the sessions of clients that are gone. A client may be idle for as long as it likes.
+            idle_ticks: u64::MAX,
+            idle_lock_ticks: u64::MAX,
+            tick_ms: 25,
+            isolation: Isolation::ReadCommitted,
+            locking: Locking::On,
+            dialect: Dialect::Postgres,
+            // One row can be that large, and so can what a statement returns.
+            max_commit_bytes: 256 << 20,
+            // A node applies a part in some milliseconds.
+            commit_part_bytes: 256 << 10,
+            // Others wait for a few milliseconds at most.
+            steps_at_once: native.steps_at_once.min(5_000),
+            statements: Options { settings, ..native.statements },
+            most: Settings { steps: Settings::UNLIMITED.steps, ..native.most },
+            ..native
+        }
+    }
+}
+
+impl GatewayOptions {
+    /// For clients of the node's [own protocol](super::protocol), which can vanish without a word. They get the dialect and the
+    /// isolation of the embedded database. Only knobs make jobs of their statements, or cut their commits into parts.
+    pub fn native() -> Self {
         let statements = Options::default();
         // The default limit on steps stands for seconds of work, the highest one for the better part of a minute.
         let settings = Settings { steps: 50_000_000, ..statements.settings };

@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use super::protocol::Request;
 use super::{Error, Input, Node};
-use crate::disk::Disk;
 use crate::sql::{self, Limits, Statement};
-use crate::storage::Storage;
 
 /// A text with its syntax tree.
 #[derive(Clone, Debug)]
@@ -36,7 +34,7 @@ impl Parsed {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Like [`Node::step`] for a request, whose text may be parsed.
     #[doc(hidden)]
     pub fn step_parsed(&mut self, request: Request, parsed: Option<Parsed>) -> Result<(), Error> {

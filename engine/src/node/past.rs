@@ -92,12 +92,12 @@ pub(super) enum Past {
 
 /// Resolves `AS OF` to a log position, or to a time to wait for. `waited` is the time that the request has waited for
 /// already, so that a time relative to `now` does not move on while it waits.
-pub(super) fn past<S: Storage>(
+pub(super) fn past(
     as_of: AsOf,
     waited: Option<Time>,
     now: Option<Time>,
     trust: Trust,
-    machine: &Machine<S>,
+    machine: &Machine,
 ) -> Result<Past, Failure> {
     let store = machine.store();
     let latest = store.applied();

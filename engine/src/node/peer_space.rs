@@ -17,11 +17,9 @@ use super::protocol::Message;
 use super::room::{Demand, LAST_SPACE, Room};
 use super::signals::Content;
 use super::{Command, Error, Node, ReplicaState};
-use crate::disk::Disk;
 use crate::mvcc::Effect;
 use crate::raft::{self, Append, Entry, Envelope, Index, Members, NodeId, Role};
 use crate::sql::{self, SqlState};
-use crate::storage::Storage;
 
 /// What a node signals about its disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,7 +95,7 @@ impl PeerSpace {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Whether a lack of space has kept the node from following its cluster for an election timeout.
     pub(super) fn is_stranded(&self) -> bool {
         self.gateway.space.peers.lagging_ticks >= self.election_timeouts(1)

@@ -109,7 +109,7 @@ pub struct Routes {
 }
 
 /// The number for a client's transaction after `last`. `position` is the highest log index in the replies so far. Numbers need
-/// to carry it only if [outcomes expire](super::Node::expire_outcomes).
+/// to carry it only if [outcomes expire](super::Tuning::outcome_retention).
 pub fn next_transaction(last: u64, position: Version) -> u64 {
     last.saturating_add(1).max(first_transaction_at(position))
 }

@@ -12,7 +12,6 @@ use super::repair::DIR;
 use super::{Error, Node};
 use crate::disk::{self, Disk, File as _};
 use crate::raft::Role;
-use crate::storage::Storage;
 
 /// What the comparison of checksums has found about the data of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +61,7 @@ impl ReplicaState {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     pub fn replica_state(&self) -> ReplicaState {
         self.replica_state
     }

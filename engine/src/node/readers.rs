@@ -24,7 +24,6 @@ use super::session::{Session, Waiting};
 use super::vacuum::Vacuum;
 use crate::mvcc::{Store, Txn, Version};
 use crate::raft::{Index, NodeId, Raft, Term};
-use crate::storage::Storage;
 
 /// After so many election timeouts without a report, the readers of a gateway no longer count.
 const SILENCE: u64 = 10;
@@ -129,7 +128,7 @@ impl Gateway {
     }
 
     /// Moves the idle transactions under READ COMMITTED to the newest snapshot, as their next statement would.
-    pub(super) fn renew_snapshots<S: Storage>(&mut self, store: &Store<S>, large_too: bool) -> Result<(), Error> {
+    pub(super) fn renew_snapshots(&mut self, store: &Store, large_too: bool) -> Result<(), Error> {
         for session in self.sessions.values_mut() {
             let is_idle = matches!(session.waiting, Waiting::Nothing) && !session.state.has_failed();
             // To validate writes that have left the memory would stall the node.

@@ -8,14 +8,12 @@ use std::collections::BTreeMap;
 use super::Node;
 use super::observe::Wait;
 use super::protocol::ClientId;
-use crate::disk::Disk;
 use crate::raft::{Index, Raft};
-use crate::storage::Storage;
 
 /// A client, and the number of its request.
 pub(super) type Waiter = (ClientId, u64);
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Lets the node confirm reads with fewer messages. As a leader it [asks only a quorum](Raft::ask_only_a_quorum). And a
     /// transaction that takes its snapshot at its first query gets its read index then, instead of at BEGIN. Turns that only
     /// read measure the free space once a tick.

@@ -14,10 +14,11 @@ use std::collections::BTreeSet;
 
 use super::machine::Machine;
 use super::{Config, Error, ReplicaState};
+use crate::disk::AnyDisk;
 use crate::disk::Disk;
 use crate::mvcc::{self, Store};
 use crate::raft::{Log, Lost, NodeId, Nonce, Opened, Raft, Recovered};
-use crate::storage::{self, Storage};
+use crate::storage::{self, AnyStorage};
 
 /// The log's directory on the node's disk.
 pub(super) const DIR: &str = "raft";
@@ -45,32 +46,30 @@ pub enum Repair {
 /// Prepares the disk of a new cluster's node, durably, before its first start. Must never be called for a node that has
 /// been in use: it would forget its promises and still vote. A disk that holds a log, or one that was set aside, is not
 /// changed; a disk that was never formatted counts as one that was wiped.
-pub fn format<D: Disk>(disk: &D) -> Result<(), storage::Error> {
+pub fn format(disk: &impl Disk) -> Result<(), storage::Error> {
     Log::format(disk.clone(), DIR)
 }
 
 /// Prepares the disk of a node that joins a running cluster, durably. The node waits until a [plan](crate::raft::Plan) names
 /// it. `seed` must differ from all that a node with this id has had.
-pub fn format_joining<D: Disk>(disk: &D, seed: u64) -> Result<(), storage::Error> {
+pub fn format_joining(disk: &impl Disk, seed: u64) -> Result<(), storage::Error> {
     Log::format_joining(disk.clone(), DIR, nonce(seed))
 }
 
-pub(super) struct Parts<D: Disk, S: Storage> {
-    pub log: Log<D>,
+/// Opens a node's store on its disk, or in memory.
+pub type OpenStore<'a> = &'a mut dyn FnMut(&AnyDisk, Freshness) -> Result<AnyStorage, storage::Error>;
+
+pub(super) struct Parts {
+    pub log: Log<AnyDisk>,
     pub recovered: Recovered,
-    pub machine: Machine<S>,
+    pub machine: Machine,
     pub repair: Repair,
 }
 
 /// Opens a node's log and store, and repairs what can be repaired.
-pub(super) fn open<D: Disk, S: Storage>(
-    config: &Config,
-    disk: &D,
-    seed: u64,
-    mut open_store: impl FnMut(Freshness) -> Result<S, storage::Error>,
-) -> Result<Parts<D, S>, Error> {
-    let mut open = |freshness| -> Result<Machine<S>, mvcc::Error> {
-        let mut machine = Machine::new(Store::new(open_store(freshness)?)?, config.flush_every);
+pub(super) fn open(config: &Config, disk: &AnyDisk, seed: u64, open_store: OpenStore<'_>) -> Result<Parts, Error> {
+    let mut open = |freshness| -> Result<Machine, mvcc::Error> {
+        let mut machine = Machine::new(Store::new(open_store(disk, freshness)?)?, config.flush_every);
         machine.load().map(|()| machine)
     };
     let is_outvoted = ReplicaState::load(disk)? == ReplicaState::Outvoted;
@@ -121,14 +120,14 @@ pub(super) fn open<D: Disk, S: Storage>(
 
 /// Begins with an empty log and an empty store, as a node that has forgotten everything. The old log is set aside first
 /// and the new one begun last: a crash in between leaves no log, and the next start begins again.
-fn begin_again<D: Disk, S: Storage>(
+fn begin_again(
     id: NodeId,
     peers: &BTreeSet<NodeId>,
-    lost: Lost<D>,
+    lost: Lost<AnyDisk>,
     reason: &Error,
     seed: u64,
-    mut open: impl FnMut(Freshness) -> Result<Machine<S>, mvcc::Error>,
-) -> Result<(Log<D>, Recovered, Machine<S>), Error> {
+    mut open: impl FnMut(Freshness) -> Result<Machine, mvcc::Error>,
+) -> Result<(Log<AnyDisk>, Recovered, Machine), Error> {
     if !Raft::can_spare_one(id, peers) {
         return Err(reason.clone());
     }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use super::repair::DIR;
 use super::{Command, Error, Machine};
-use crate::disk::Disk;
+use crate::disk::AnyDisk;
 use crate::mvcc::{Store, Time};
 use crate::raft::{Base, Entry, HardState, Index, Log, Opened, Payload, Term};
 use crate::sql::sequence::State;
-use crate::storage::{self, Storage};
+use crate::storage::{self, AnyStorage, Storage};
 
 /// What a [`rescue()`] has kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,23 +32,18 @@ pub struct Rescued {
 ///
 /// The new node's term is at least the one that `term_of` returns for each transaction number that the store remembers. A
 /// host that derives these numbers from terms so never uses one again.
-pub fn rescue<D: Disk>(
-    from: &D,
-    to: &impl Disk,
-    store: impl Storage,
-    term_of: impl Fn(u64) -> Term,
-) -> Result<Rescued, Error> {
+pub fn rescue(from: &AnyDisk, to: &AnyDisk, store: AnyStorage, term_of: fn(u64) -> Term) -> Result<Rescued, Error> {
     rescue_at(None, from, to, store, term_of)
 }
 
 /// Like [`rescue()`]. With the present time, the new node also skips the ids of transactions that the old one may have given out in
 /// the entries that are lost.
-pub fn rescue_at<D: Disk>(
+pub fn rescue_at(
     now: Option<Time>,
-    from: &D,
-    to: &impl Disk,
-    store: impl Storage,
-    term_of: impl Fn(u64) -> Term,
+    from: &AnyDisk,
+    to: &AnyDisk,
+    store: AnyStorage,
+    term_of: fn(u64) -> Term,
 ) -> Result<Rescued, Error> {
     let salvaged = Log::salvage(from, DIR)?;
     let mut machine = Machine::new(Store::new(store)?, u64::MAX);

@@ -9,14 +9,13 @@
 //! | [bytes](Retention::ratio), as the [census](super::census) finds them | at the limit | half of it |
 //!
 //! Each collection reads the whole store, so it waits until that much has accumulated, unless [VACUUM](super::vacuum) asks for it.
-//! The watermark stays behind the [readers](super::readers). Without [`Node::follow_readers`], only the positions count.
+//! The watermark stays behind the [readers](super::readers). Without a [`history`](super::Config::history), only the positions count.
 
 use super::census::Census;
 use super::protocol::Message;
 use super::readers::{Holds, ReadersReport, Reports};
 use super::vacuum::Vacuum;
 use super::{Command, Error, Node};
-use crate::disk::Disk;
 use crate::mvcc::{self, Store, Time, Version};
 use crate::raft::{Index, NodeId, Role};
 use crate::storage::Storage;
@@ -28,7 +27,6 @@ const LARGE_RENEWALS: u64 = 32;
 
 /// The limits of the history, besides [`Config::retention`](super::Config::retention).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Retention {
     /// For how many milliseconds a state stays readable after the next commit. The host must [tell the time](Node::tell_time)
     /// with its ticks.
@@ -43,7 +41,7 @@ pub struct Retention {
 
 impl Default for Retention {
     fn default() -> Self {
-        Self { time_ms: None, ratio: 2, bytes: 64 << 20, reader_ticks: 360_000 }
+        Self { time_ms: None, ratio: 2, bytes: 64 << 20, reader_ticks: 144_000 }
     }
 }
 
@@ -63,10 +61,10 @@ pub(super) struct Collector {
     pub oldest_transaction: u64,
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Lets the watermark wait for the readers of all members, and follow these limits too. It also makes VACUUM work, and lets
-    /// [`Node::ready`] ask for further turns while garbage is left. To be called before the first input, on all members.
-    pub fn follow_readers(&mut self, limits: Retention) {
+    /// [`Node::ready`] ask for further turns while garbage is left.
+    pub(super) fn follow_readers(&mut self, limits: Retention) {
         self.machine.replace(Store::count_writes);
         self.gateway.vacuums.are_served = true;
         self.collector = Some(Box::new(Collector {
@@ -199,7 +197,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
 
 impl Collector {
     /// Does a step of the census. That is urgent if a VACUUM waits for it, or if the history may be above its limit.
-    pub fn continue_count<S: Storage>(&mut self, store: &Store<S>) -> Result<bool, mvcc::Error> {
+    pub fn continue_count(&mut self, store: &Store) -> Result<bool, mvcc::Error> {
         self.census.step(store, || self.next_vacuum.is_some() || store.storage().status().size > self.limits.bytes)
     }
 
@@ -227,7 +225,7 @@ struct Target {
     is_due: bool,
 }
 
-fn by_time<S: Storage>(store: &Store<S>, limit: u64, now: Time, readers: Version) -> Result<Target, mvcc::Error> {
+fn by_time(store: &Store, limit: u64, now: Time, readers: Version) -> Result<Target, mvcc::Error> {
     let ago = |ms: u64| match now.saturating_sub(ms) {
         time if time >= store.time() => Ok(readers),
         time => match store.position_at(time) {
@@ -241,7 +239,7 @@ fn by_time<S: Storage>(store: &Store<S>, limit: u64, now: Time, readers: Version
     Ok(Target { position: ago(limit)?, is_due })
 }
 
-fn by_bytes<S: Storage>(store: &Store<S>, census: &Census, limits: &Retention, readers: Version) -> Option<Target> {
+fn by_bytes(store: &Store, census: &Census, limits: &Retention, readers: Version) -> Option<Target> {
     let size = store.storage().status().size;
     // During a collection, nobody knows how much of the history is left.
     if size <= limits.bytes || store.swept() < store.watermark() {

@@ -13,11 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Error, Node};
-use crate::disk::Disk;
 use crate::encoding::value::Format;
 use crate::mvcc::{self, Store};
 use crate::raft::{Index, NodeId, Plan, Role};
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 const FORMAT: Format = Format { what: "the roster of a cluster", number: 1 };
 
@@ -52,7 +51,7 @@ impl Roster {
         [b"roster/", &cluster.to_be_bytes()[..]].concat()
     }
 
-    fn read<S: Storage>(cluster: u64, store: &Store<S>) -> Result<Self, mvcc::Error> {
+    fn read(cluster: u64, store: &Store) -> Result<Self, mvcc::Error> {
         let stored = store.get_meta(&Self::key(cluster))?.map(|bytes| FORMAT.deserialize(&bytes));
         Ok(stored.transpose().map_err(storage::Error::from)?.unwrap_or_default())
     }
@@ -82,7 +81,7 @@ impl Roster {
 }
 
 impl RosterChange {
-    pub(super) fn apply<S: Storage>(self, cluster: u64, index: Index, store: &mut Store<S>) -> Result<(), mvcc::Error> {
+    pub(super) fn apply(self, cluster: u64, index: Index, store: &mut Store) -> Result<(), mvcc::Error> {
         let mut roster = Roster::read(cluster, store)?;
         match self {
             Self::Enroll { token } => {
@@ -101,7 +100,7 @@ impl RosterChange {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// The roster as far as this replica has applied it. It is empty while the node lacks its data.
     pub fn roster(&self, cluster: u64) -> Result<Roster, Error> {
         if self.raft.lacks_state() {

@@ -6,7 +6,6 @@ use super::session::Execution;
 use super::{Machine, Ready};
 use crate::raft::{Index, Members, NodeId, Raft};
 use crate::sql::{Kind, Statement};
-use crate::storage::Storage;
 
 /// What a gateway knows of the members.
 pub(super) struct Router {
@@ -54,11 +53,11 @@ impl Router {
 
 impl Gateway {
     /// Returns whether the first statement of a transaction was answered with the routes.
-    pub(super) fn redirect<S: Storage>(
+    pub(super) fn redirect(
         &mut self,
         client: ClientId,
         execution: &Execution,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> bool {
         // Another node may have moved the horizon, with another retention.

@@ -21,7 +21,7 @@ use crate::raft::Index;
 use crate::sql::locking::Next;
 use crate::sql::sequence::{Block, Blocks, State, Wanted};
 use crate::sql::{self, Failure, SqlState};
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 pub(super) struct Sequences {
     pub blocks: Arc<Blocks>,
@@ -96,7 +96,7 @@ impl Gateway {
     }
 
     /// To be called before the node applies entries. A snapshot skips entries, and with them the calls of `setval`.
-    pub(super) fn follow_snapshot<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+    pub(super) fn follow_snapshot(&mut self, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         if std::mem::replace(&mut self.sequences.followed, machine.applied()) == machine.applied() {
             return Ok(());
         }
@@ -106,18 +106,13 @@ impl Gateway {
 
     /// To be called right after the entry that has stored a state. After the next one, a `setval` could not tell that it has taken
     /// effect, and would do so again.
-    pub(super) fn follow_sequence<S: Storage>(
-        &mut self,
-        stored: &State,
-        machine: &Machine<S>,
-        out: &mut Ready,
-    ) -> Result<(), Error> {
+    pub(super) fn follow_sequence(&mut self, stored: &State, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         self.sequences.blocks.follow(stored);
         self.settle_reservations(machine, out)
     }
 
     /// To be called after the node has applied entries, and before any statement that has seen them.
-    pub(super) fn drop_overtaken_values<S: Storage>(&mut self, machine: &Machine<S>) -> Result<(), Error> {
+    pub(super) fn drop_overtaken_values(&mut self, machine: &Machine) -> Result<(), Error> {
         if std::mem::replace(&mut self.sequences.followed, machine.applied()) != machine.applied() {
             self.sequences.blocks.drop_overtaken(&machine.store())?;
         }
@@ -125,11 +120,7 @@ impl Gateway {
     }
 
     /// Continues all reservations. Returns whether a statement has stopped waiting.
-    pub(super) fn reserve_sequences<S: Storage>(
-        &mut self,
-        machine: &Machine<S>,
-        out: &mut Ready,
-    ) -> Result<bool, Error> {
+    pub(super) fn reserve_sequences(&mut self, machine: &Machine, out: &mut Ready) -> Result<bool, Error> {
         let before = self.sequences.under_way();
         if before == 0 {
             return Ok(false);
@@ -149,7 +140,7 @@ impl Gateway {
         session.is_some_and(|session| session.request == request && matches!(session.waiting, Waiting::Sequence(_)))
     }
 
-    fn settle_reservations<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<(), Error> {
+    fn settle_reservations(&mut self, machine: &Machine, out: &mut Ready) -> Result<(), Error> {
         for (instance, reservation) in std::mem::take(&mut self.sequences.proposed) {
             match State::read(instance, &machine.store())? {
                 Some(stored) if stored == reservation.block.state => {
@@ -167,11 +158,11 @@ impl Gateway {
         Ok(())
     }
 
-    fn propose_reservation<S: Storage>(
+    fn propose_reservation(
         &mut self,
         waiter: Waiter,
         wanted: Wanted,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<(), Error> {
         let instance = wanted.sequence.instance;

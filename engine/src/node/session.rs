@@ -10,14 +10,11 @@ use super::protocol::{ClientId, Reply, ReplyBody};
 use super::readers::Needs;
 use super::staging::Staging;
 use super::vacuum::VacuumWait;
-use crate::disk::Disk;
 use crate::mvcc::Time;
-use crate::plugin::Plugins;
 use crate::sql::locking::Locker;
 use crate::sql::{
     self, Description, Notice, Prepared, Reported, SessionState, SqlState, StatementEnd, Variables, types::Value,
 };
-use crate::storage::Storage;
 
 pub(super) struct Session {
     /// The connection's number, which all requests must carry.
@@ -192,7 +189,7 @@ impl Session {
 }
 
 /// What a host exchanges with a session besides requests and replies.
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Like [`Node::take_notices`], with the levels of the notices.
     pub fn take_full_notices(&self, client: ClientId) -> Vec<Notice> {
         self.gateway.inputs(client).map(sql::inputs::Inputs::take_notices).unwrap_or_default()
@@ -201,22 +198,6 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// The settings that a client follows, if any setting has changed since the last call.
     pub fn take_reported(&mut self, client: ClientId) -> Option<Reported> {
         self.gateway.sessions.get_mut(&client)?.state.take_reported()
-    }
-
-    /// Lets the sessions that connect from now on show and change the settings of the host.
-    pub fn offer_settings(&mut self, settings: Arc<dyn sql::ServerSettings>) {
-        self.gateway.server_settings = Some(settings);
-    }
-
-    /// Lets statements call the functions of plugins. All nodes need the same ones: on another node, a statement fails if it
-    /// needs such a function, as a write to a table does whose index has one.
-    pub fn use_plugins(&mut self, plugins: Plugins) {
-        self.gateway.plugins = plugins;
-    }
-
-    /// Keeps the results of queries in about so many bytes, for as long as their tables do not change. The default of 0 keeps none.
-    pub fn cache_results(&mut self, bytes: usize) {
-        self.gateway.caches.results.resize(bytes);
     }
 
     /// Makes the next statements of a client fail, unless they have the columns that were described to it.

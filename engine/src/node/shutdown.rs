@@ -1,11 +1,10 @@
 //! A clean shutdown. Nothing is lost without one, but the others would wait for an election timeout.
 
 use super::{Error, Node};
-use crate::disk::Disk;
 use crate::raft::Role;
 use crate::storage::Storage;
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Frees the values of sequences, hands over the lead, and then [closes](Node::close) the node. Returns whether the node is closed.
     /// Until then, the host goes on as usual, and calls this again whenever it has sent all messages.
     /// That takes at most an election timeout.

@@ -14,10 +14,8 @@ use super::comparison::{RoundId, Slice};
 use super::contradiction::Fingerprint;
 use super::peer_space::SpaceReport;
 use super::{Error, Node, ReplicaState};
-use crate::disk::Disk;
 use crate::mvcc::{Checksum, Time};
 use crate::raft::{NodeId, Role, Term};
-use crate::storage::Storage;
 
 /// A node pings once in each election timeout. A peer counts as absent after so many of them without a ping.
 const SILENT_TIMEOUTS: u64 = 4;
@@ -69,7 +67,7 @@ impl Signals {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// To be called for each new connection to a peer, which may run another release than before.
     pub fn greet(&mut self, peer: NodeId) {
         self.signals.peers.remove(&peer);

@@ -40,8 +40,8 @@ pub(super) struct Space {
     /// Whether `cost` and `data` were measured after the last turn that may have changed the store.
     pub knows_store: bool,
     pub cost: Cost,
-    /// See [`Node::limit_data`].
-    max_data: Option<u64>,
+    /// See [`Tuning::max_data_bytes`](super::Tuning::max_data_bytes).
+    pub max_data: Option<u64>,
     /// The bytes of the store, with the commits that were admitted in this turn.
     data: u64,
     /// `None` if jobs have no temporary files.
@@ -104,13 +104,7 @@ impl Space {
 /// The last entry that was appended to the log while the disk was behind.
 pub(super) type Appended = Option<(Index, Term)>;
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the gateway refuse commits that add rows or index entries, if the keys and values of its store would then take more
-    /// than so many bytes. The history counts too.
-    pub fn limit_data(&mut self, bytes: Option<u64>) {
-        self.gateway.space.max_data = bytes;
-    }
-
+impl Node {
     /// Lets the node keep some space for the statements that free space, and for its own work. Its disk should
     /// [hold that reserve](crate::disk::DeferringDisk::with_reserve). A full disk then ends no node, even if it has peers.
     pub fn keep_reserve(&mut self) -> Result<(), Error> {

@@ -33,7 +33,7 @@ use crate::disk::Disk;
 use crate::mvcc::{Effect, Outgoing, StageId, Txn, Version};
 use crate::raft::{self, Entry, Role};
 use crate::sql::Failure;
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 use engine_base::mix::splitmix64;
 
 /// A stage is abandoned when its gateway could have sent the next part so many times.
@@ -126,7 +126,7 @@ impl Gateway {
     }
 
     /// Sends what comes next for each stage whose last part is applied. Returns whether there was one.
-    pub(super) fn continue_stages<S: Storage>(&mut self, machine: &Machine<S>, out: &mut Ready) -> Result<bool, Error> {
+    pub(super) fn continue_stages(&mut self, machine: &Machine, out: &mut Ready) -> Result<bool, Error> {
         if self.stages.clients.is_empty()
             || self.stages.clients.iter().all(|(&id, &client)| self.awaits_part(id, client, machine))
         {
@@ -161,7 +161,7 @@ impl Gateway {
     }
 
     /// Whether a stage can only wait, because its last part is not applied yet.
-    fn awaits_part<S: Storage>(&self, id: StageId, client: ClientId, machine: &Machine<S>) -> bool {
+    fn awaits_part(&self, id: StageId, client: ClientId, machine: &Machine) -> bool {
         let Some(Waiting::Stage(staging)) = self.sessions.get(&client).map(|it| &it.waiting) else { return false };
         let (outgoing, store) = (&staging.outgoing, machine.store());
         outgoing.stage() == id
@@ -170,12 +170,7 @@ impl Gateway {
             && store.parts_of(id).is_some_and(|applied| applied < outgoing.parts())
     }
 
-    fn send_next<S: Storage>(
-        &mut self,
-        mut staging: Box<Staging>,
-        is_aborted: bool,
-        machine: &Machine<S>,
-    ) -> Result<(), Failure> {
+    fn send_next(&mut self, mut staging: Box<Staging>, is_aborted: bool, machine: &Machine) -> Result<(), Failure> {
         let bytes = self.part_bytes(staging.outgoing.parts(), staging.request.effect);
         let part = if is_aborted { None } else { machine.store_to_spill().next_part(&mut staging.outgoing, bytes)? };
         let Some(part) = part else {
@@ -200,7 +195,7 @@ fn abandon(stage: StageId) -> Result<Arc<[u8]>, storage::Error> {
     Ok(Command::Abandon { stage }.encode()?)
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Removes some spilled writes of transactions that have ended. Returns whether there were any.
     pub(super) fn discard_spilled(&self) -> Result<bool, Error> {
         let mut store = self.machine.store_to_spill();

@@ -18,14 +18,13 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-use super::Node;
 use super::commits::SPARE_SPACE;
 use super::room::LAST_SPACE;
+use crate::disk::{AnyDisk, AnyFile};
 use crate::disk::{Disk, Error, ErrorKind, File, FileQuota, Permit, Reserve};
 use crate::mvcc::Txn;
 use crate::sql::executor::{Spill, SpillFile};
 use crate::sql::memory::{Account, MemoryBudget};
-use crate::storage::Storage;
 use engine_base::latch::Latch;
 
 const DIR: &str = "tmp";
@@ -36,9 +35,9 @@ const PREFIX: &str = "job-";
 const OVERHEAD: u64 = 8 << 10;
 
 /// Creates the temporary files of a node's jobs. Clones share the space.
-#[derive(Clone, Debug)]
-pub struct TemporaryFiles<D: Disk> {
-    disk: D,
+#[derive(Clone)]
+pub struct TemporaryFiles {
+    disk: AnyDisk,
     usage: Arc<Usage>,
     memory: MemoryBudget,
     open_files: FileQuota,
@@ -58,12 +57,16 @@ pub(super) struct Usage {
     pub lends_reserve: AtomicBool,
 }
 
-impl<D: Disk> TemporaryFiles<D> {
+impl TemporaryFiles {
+    pub(super) fn usage(&self) -> Arc<Usage> {
+        Arc::clone(&self.usage)
+    }
+
     /// Removes the files of earlier processes. Call it before [`Node::open`], which may need their space.
     ///
     /// # Panics If the disk [can fall behind](Disk::can_fall_behind). Temporary files need the disk below that one,
     /// because they must fail and not wait in memory.
-    pub fn open(disk: D) -> Result<Self, Error> {
+    pub fn open(disk: AnyDisk) -> Result<Self, Error> {
         assert!(!disk.can_fall_behind(), "temporary files must not wait for space");
         if disk.exists(DIR)? {
             for name in disk.list(DIR)?.iter().filter(|name| is_temporary(name)) {
@@ -93,7 +96,7 @@ fn is_temporary(name: &str) -> bool {
     name.strip_prefix(PREFIX).is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
-impl<D: Disk> Spill for TemporaryFiles<D> {
+impl Spill for TemporaryFiles {
     fn create(&self) -> Result<Box<dyn SpillFile>, Error> {
         let path = format!("{DIR}/{PREFIX}{}", self.usage.next.fetch_add(1, Relaxed));
         let share = Share { files: self.clone(), path, bytes: Cell::new(0) };
@@ -137,13 +140,13 @@ impl Spill for Accounted<'_> {
 }
 
 /// The space of one file. Dropping it gives the space back.
-struct Share<D: Disk> {
-    files: TemporaryFiles<D>,
+struct Share {
+    files: TemporaryFiles,
     path: String,
     bytes: Cell<u64>,
 }
 
-impl<D: Disk> Share<D> {
+impl Share {
     /// Frees so many bytes from the node's reserve, if that can spare them.
     fn borrow(&self, bytes: u64) -> Result<bool, Error> {
         let TemporaryFiles { disk, usage, .. } = &self.files;
@@ -175,19 +178,19 @@ impl<D: Disk> Share<D> {
     }
 }
 
-impl<D: Disk> Drop for Share<D> {
+impl Drop for Share {
     fn drop(&mut self) {
         self.files.usage.taken.fetch_sub(self.bytes.get(), Relaxed);
     }
 }
 
-struct TemporaryFile<D: Disk> {
-    file: Option<(D::File, Permit)>,
-    share: Share<D>,
+struct TemporaryFile {
+    file: Option<(AnyFile, Permit)>,
+    share: Share,
 }
 
-impl<D: Disk> TemporaryFile<D> {
-    fn access(&self, act: impl FnOnce(&D::File) -> Result<(), Error>) -> Result<(), Error> {
+impl TemporaryFile {
+    fn access(&self, act: impl FnOnce(&AnyFile) -> Result<(), Error>) -> Result<(), Error> {
         if let Some((file, _)) = &self.file {
             return act(file);
         }
@@ -196,7 +199,7 @@ impl<D: Disk> TemporaryFile<D> {
     }
 }
 
-impl<D: Disk> SpillFile for TemporaryFile<D> {
+impl SpillFile for TemporaryFile {
     fn write_at(&self, data: &[u8], offset: u64) -> Result<(), Error> {
         self.share.grow_to(OVERHEAD + offset + data.len() as u64)?;
         self.access(|file| file.write_at(data, offset))
@@ -207,7 +210,7 @@ impl<D: Disk> SpillFile for TemporaryFile<D> {
     }
 }
 
-impl<D: Disk> Drop for TemporaryFile<D> {
+impl Drop for TemporaryFile {
     fn drop(&mut self) {
         if let Err(error) = self.share.files.disk.remove(&self.share.path)
             && error.kind != ErrorKind::PowerLoss
@@ -227,13 +230,5 @@ impl Spill for NoFiles {
     fn create(&self) -> Result<Box<dyn SpillFile>, Error> {
         self.were_wanted.set(true);
         Err(Error::new("create", DIR, ErrorKind::NoSpace))
-    }
-}
-
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets statements continue in temporary files when they exceed `work_mem`. They become [jobs](super::Job) for
-    /// that, which the host must run [with](super::Job::run_with) these files.
-    pub fn spill_to<T: Disk>(&mut self, files: &TemporaryFiles<T>) {
-        self.gateway.space.temporary = Some(Arc::clone(&files.usage));
     }
 }

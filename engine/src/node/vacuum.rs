@@ -74,7 +74,7 @@ impl VacuumWait {
 
 #[derive(Default)]
 pub(super) struct Vacuums {
-    /// See [`Node::follow_readers`].
+    /// See [`Config::history`](super::Config::history).
     pub are_served: bool,
     /// The clients that wait for one, or did.
     clients: Vec<ClientId>,
@@ -174,7 +174,7 @@ impl Gateway {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Does a step of the work on the store. Returns whether the next turn should follow at once.
     pub(super) fn maintain(&mut self) -> Result<bool, Error> {
         Ok(self.continue_checkpoints()? | self.continue_collection()? | self.continue_timed_checkpoint()?)
@@ -272,7 +272,7 @@ impl<D: Disk, S: Storage> Node<D, S> {
     /// `None` if the disk has no space for the step.
     pub(super) fn try_step(
         &mut self,
-        step: impl FnOnce(&mut Store<S>) -> Result<Progress, mvcc::Error>,
+        step: impl FnOnce(&mut Store) -> Result<Progress, mvcc::Error>,
     ) -> Result<Option<Progress>, Error> {
         self.draw_on_reserve()?;
         if self.disk.is_behind() {

@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 
 use super::protocol::Message;
 use super::{Command, Error, Node};
-use crate::disk::Disk;
 use crate::raft::NodeId;
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 /// The version of a new cluster, and the one that a node supports by default.
 pub const VERSION: u8 = 1;
@@ -23,13 +22,11 @@ pub(super) struct Versions {
     reported: BTreeMap<NodeId, u8>,
 }
 
-impl Default for Versions {
-    fn default() -> Self {
-        Self { supported: VERSION, reported: BTreeMap::new() }
-    }
-}
-
 impl Versions {
+    pub fn new(supported: u8) -> Self {
+        Self { supported, reported: BTreeMap::new() }
+    }
+
     pub fn note(&mut self, node: NodeId, version: u8) {
         self.reported.insert(node, version);
     }
@@ -39,12 +36,7 @@ impl Versions {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
-    /// Lets the node act like a program of [`NEXT_VERSION`]. To be called before its first input.
-    pub fn support_next_version(&mut self) {
-        self.versions.supported = NEXT_VERSION;
-    }
-
+impl Node {
     pub(super) fn tick_version(&mut self) -> Result<(), Error> {
         let (id, version, period) =
             (self.config.id, self.versions.supported, u64::from(self.config.raft.election_ticks));

@@ -1,4 +1,7 @@
 //! A store whose engine is chosen when it is opened.
+//!
+//! The compiler copies a generic function into each crate that calls it, unless the function is `#[inline(never)]` and an earlier
+//! crate has the same instance. With these marks, a program has the engines on [`AnyDisk`] only once.
 
 use std::fmt;
 use std::ops::Bound;
@@ -12,14 +15,14 @@ use crate::checks::{CheckedScan, Model};
 use crate::closed;
 use crate::lsm::is_file_of_lsm;
 use crate::plugin::marked_engine;
-use engine_base::disk::Disk;
+use engine_base::disk::{AnyDisk, Disk};
 
 /// Defines an enum of storage engines that is one itself, with iterators that are enums too, so that no call allocates.
 macro_rules! any_storage {
     ($($Engine:ident: $type:ty),*) => {
         /// A store of an engine that is chosen when it is opened.
         #[allow(clippy::large_enum_variant, reason = "a database has one store, which never moves")]
-        pub enum AnyStorage<D: Disk> {
+        pub enum AnyStorage<D: Disk = AnyDisk> {
             $(
                 #[doc = concat!("A `", stringify!($type), "`.")]
                 $Engine($type),
@@ -34,7 +37,7 @@ macro_rules! any_storage {
         impl<T, $($Engine: Iterator<Item = T>),*> Iterator for Any<$($Engine),*> {
             type Item = T;
 
-            #[inline]
+            #[inline(never)]
             fn next(&mut self) -> Option<T> {
                 match self {
                     $(Self::$Engine(entries) => entries.next(),)*
@@ -43,7 +46,7 @@ macro_rules! any_storage {
         }
 
         impl<T, $($Engine: DoubleEndedIterator<Item = T>),*> DoubleEndedIterator for Any<$($Engine),*> {
-            #[inline]
+            #[inline(never)]
             fn next_back(&mut self) -> Option<T> {
                 match self {
                     $(Self::$Engine(entries) => entries.next_back(),)*
@@ -52,6 +55,7 @@ macro_rules! any_storage {
         }
 
         impl<D: Disk> Storage for AnyStorage<D> {
+            #[inline(never)]
             fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.get(key),)*
@@ -62,24 +66,28 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
                 CheckedScan::<_, Pair>::new(self.model(), range, |pair| &pair.0, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.scan(range)),)*
                 })
             }
 
+            #[inline(never)]
             fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
                 CheckedScan::<_, Vec<u8>>::new(self.model(), range, Vec::as_slice, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.scan_keys(range)),)*
                 })
             }
 
+            #[inline(never)]
             fn entries(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Entry<'_>, Error>> + '_ {
                 CheckedScan::<_, Entry<'_>>::new(self.model(), range, |entry| &entry.key, move |range| match self {
                     $(Self::$Engine(store) => Any::$Engine(store.entries(range)),)*
                 })
             }
 
+            #[inline(never)]
             fn last_up_to(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.last_up_to(key),)*
@@ -91,6 +99,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn find(&self, key: &[u8], reverse: bool) -> Result<Option<(Block, usize)>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find(key, reverse),)*
@@ -101,6 +110,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn find_range(&self, first: &[u8], last: &[u8], pairs: usize) -> Result<Option<(Block, usize)>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find_range(first, last, pairs),)*
@@ -111,6 +121,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn find_range_back(&self, first: &[u8], last: &[u8]) -> Result<Option<(Block, usize)>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find_range_back(first, last),)*
@@ -121,12 +132,14 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn key_after(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.key_after(key, bytes),)*
                 }
             }
 
+            #[inline(never)]
             fn find_last(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find_last(key),)*
@@ -137,6 +150,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn find_version(&self, key: &[u8]) -> Result<Option<(Block, usize)>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find_version(key),)*
@@ -150,6 +164,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn find_equal(&self, prefix: &[u8]) -> Result<Option<Block>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.find_equal(prefix),)*
@@ -160,6 +175,7 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn last_version(&self, key: &[u8]) -> Result<Option<Entry<'_>>, Error> {
                 let result = match self {
                     $(Self::$Engine(store) => store.last_version(key),)*
@@ -170,24 +186,28 @@ macro_rules! any_storage {
                 result
             }
 
+            #[inline(never)]
             fn apply(&mut self, batch: Batch) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.apply(batch),)*
                 }
             }
 
+            #[inline(never)]
             fn apply_lent(&mut self, batch: &mut Batch) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.apply_lent(batch),)*
                 }
             }
 
+            #[inline(never)]
             fn lend_last(&self, keys: &Packed) -> Option<Vec<Option<Lent<'_>>>> {
                 match self {
                     $(Self::$Engine(store) => store.lend_last(keys),)*
                 }
             }
 
+            #[inline(never)]
             fn copy_last(&self, keys: &Packed) -> Option<crate::Copies> {
                 let copies = match self {
                     $(Self::$Engine(store) => store.copy_last(keys),)*
@@ -198,24 +218,28 @@ macro_rules! any_storage {
                 copies
             }
 
+            #[inline(never)]
             fn compact_step(&mut self) -> Result<bool, Error> {
                 match self {
                     $(Self::$Engine(store) => store.compact_step(),)*
                 }
             }
 
+            #[inline(never)]
             fn checkpoint_step(&mut self, checkpoint: &mut Checkpoint) -> Result<Progress, Error> {
                 match self {
                     $(Self::$Engine(store) => store.checkpoint_step(checkpoint),)*
                 }
             }
 
+            #[inline(never)]
             fn shrink_step(&mut self) -> Result<Progress, Error> {
                 match self {
                     $(Self::$Engine(store) => store.shrink_step(),)*
                 }
             }
 
+            #[inline(never)]
             fn flush(&mut self) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.flush(),)*
@@ -228,48 +252,56 @@ macro_rules! any_storage {
                 }
             }
 
+            #[inline(never)]
             fn flushing(&self) -> Option<Flushing> {
                 match self {
                     $(Self::$Engine(store) => store.flushing(),)*
                 }
             }
 
+            #[inline(never)]
             fn close(&mut self) -> Result<(), Error> {
                 match self {
                     $(Self::$Engine(store) => store.close(),)*
                 }
             }
 
+            #[inline(never)]
             fn sample(&self) -> Result<Option<Survey>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.sample(),)*
                 }
             }
 
+            #[inline(never)]
             fn lsm_use(&self) -> Option<LsmUse> {
                 match self {
                     $(Self::$Engine(store) => store.lsm_use(),)*
                 }
             }
 
+            #[inline(never)]
             fn lsm_levels(&self) -> Vec<LsmLevel> {
                 match self {
                     $(Self::$Engine(store) => store.lsm_levels(),)*
                 }
             }
 
+            #[inline(never)]
             fn free_space(&self) -> Result<Option<u64>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.free_space(),)*
                 }
             }
 
+            #[inline(never)]
             fn room_to_spill(&self) -> Result<Option<u64>, Error> {
                 match self {
                     $(Self::$Engine(store) => store.room_to_spill(),)*
                 }
             }
 
+            #[inline(never)]
             fn removable(&self, keys: &[Vec<u8>]) -> Result<usize, Error> {
                 match self {
                     $(Self::$Engine(store) => store.removable(keys),)*
@@ -282,6 +314,7 @@ macro_rules! any_storage {
                 }
             }
 
+            #[inline(never)]
             fn status(&self) -> Status {
                 match self {
                     $(Self::$Engine(store) => store.status(),)*
@@ -347,6 +380,13 @@ impl Engine {
         }
         // Only a B+ tree has logs beside its data.
         Ok(if has("log.") { Some(Self::BTree) } else { has("data").then_some(Self::BitCask) })
+    }
+}
+
+impl AnyStorage {
+    /// An empty store without files.
+    pub fn in_memory() -> Self {
+        Self::Memory(Memory::new())
     }
 }
 

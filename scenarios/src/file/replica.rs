@@ -87,7 +87,7 @@ impl Logged {
 
 /// The state that results from a committed log.
 pub struct Replica {
-    machine: Machine<Memory>,
+    machine: Machine,
     dialect: Dialect,
     functions: Registry,
 }
@@ -105,7 +105,11 @@ impl Replica {
     }
 
     pub(super) fn on(store: Memory, dialect: Dialect) -> Result<Self, engine::mvcc::Error> {
-        Ok(Self { machine: Machine::new(Store::new(store)?, u64::MAX), dialect, functions: Registry::default() })
+        Ok(Self {
+            machine: Machine::new(Store::new(engine::storage::AnyStorage::Memory(store))?, u64::MAX),
+            dialect,
+            functions: Registry::default(),
+        })
     }
 
     /// The index of the last entry that was applied.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use bytes::{Bytes, BytesMut};
-use engine::disk::{Disk as _, File as _, MemDisk};
+use engine::disk::{AnyDisk, Disk as _, File as _, MemDisk};
 use engine::mvcc::Store;
 use engine::node::{self, Config, Freshness, GatewayOptions, Input, Node, Ready};
 use engine::raft::{self, Role};
@@ -68,8 +68,8 @@ pub(super) fn run(sources: &[Source]) -> Result<Image, Mistake> {
 
 /// A node, and one client that has it to itself.
 struct Host {
-    disk: MemDisk,
-    node: Node<MemDisk, AnyStorage<MemDisk>>,
+    disk: AnyDisk,
+    node: Node,
     connection: Connection,
     received: BytesMut,
     status: Status,
@@ -77,7 +77,7 @@ struct Host {
 
 impl Host {
     fn start() -> Self {
-        let (disk, of_server) = (MemDisk::new(), engine_postgres::gateway_options());
+        let (disk, of_server) = (AnyDisk::local(MemDisk::new()), GatewayOptions::default());
         node::format(&disk).expect(SOUND);
         let settings = Settings { steps: MAX_STEPS, memory: of_server.most.memory, ..of_server.statements.settings };
         let gateway = GatewayOptions {
@@ -87,10 +87,17 @@ impl Host {
             most: Settings { steps: MAX_STEPS, ..of_server.most },
             ..of_server
         };
-        let raft = raft::Options::default();
-        let config =
-            Config { id: 1, peers: [].into(), raft, gateway, flush_every: u64::MAX, retention: None, buggify: 0 };
-        let node = Node::open(config, disk.clone(), 0, |freshness| TREE.open(disk.clone(), "store", freshness));
+        let config = Config {
+            raft: raft::Options::default(),
+            gateway: GatewayOptions { resend_ticks: 10, tick_ms: 10, ..gateway },
+            flush_every: u64::MAX,
+            retention: None,
+            history: None,
+            tuning: node::Tuning::passive(),
+            ..Config::new(1)
+        };
+        let node =
+            Node::open(config, disk.clone(), 0, &mut |disk, freshness| TREE.open(disk.clone(), "store", freshness));
         let (node, connection) = (node.expect(SOUND), Connection::local());
         let mut host = Self { disk, node, connection, received: BytesMut::new(), status: Status::Idle };
         host.node.tell_time(START_MS);
@@ -210,9 +217,10 @@ impl Host {
             return Image { files, store, end: (index, term), is_large: false };
         }
         // Each start of a node would read the whole log. So the log is compacted, and the store loses its old versions.
-        let mut collected = Store::new(store).expect(SOUND);
+        let mut collected: Store = Store::new(AnyStorage::Memory(store)).expect(SOUND);
         collected.collect(index + 1, index).expect(SOUND);
-        let (disk, store) = (MemDisk::new(), collected.storage().clone());
+        let (disk, mut store) = (AnyDisk::local(MemDisk::new()), Memory::new());
+        copy(collected.storage(), &mut store);
         let mut tree = TREE.open(disk.clone(), "store", Freshness::Kept).expect(SOUND);
         copy(&store, &mut tree);
         node::rescue(&self.disk, &disk, tree, |_| 0).expect(SOUND);
@@ -229,7 +237,7 @@ fn copy(from: &impl Storage, to: &mut impl Storage) {
     to.apply(pairs).expect(SOUND);
 }
 
-fn read_files(disk: &MemDisk) -> Vec<(String, Vec<u8>)> {
+fn read_files(disk: &AnyDisk) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
     for directory in ["raft", "store"] {
         for name in disk.list(directory).expect(SOUND) {

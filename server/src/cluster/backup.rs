@@ -8,7 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::disk::{Disk, EncryptionKey};
+use engine::disk::EncryptionKey;
+use engine::node::Node;
 use engine::node::{Backup, BackupError, BackupStep, Input, Ready};
 use engine::plugin::Plugins;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ use tokio::sync::oneshot;
 use super::frame;
 use crate::directory;
 use crate::failure::Error;
-use crate::host::{HostNode, TICK};
+use crate::host::TICK;
 use crate::hub::{Hub, Message};
 use crate::runtime::{Runtime, Socket};
 
@@ -50,7 +51,7 @@ pub struct BackupRequest {
 }
 
 impl BackupRequest {
-    pub fn answer<D: Disk>(self, node: &mut HostNode<D>) {
+    pub fn answer(self, node: &mut Node) {
         let mut backup = self.backup.unwrap_or_else(|| node.begin_backup(QUORUM_TICKS, self.allows_stale));
         let step = node.continue_backup(&mut backup);
         // The task is gone if the server ends.

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use engine::disk::Disk;
 use engine::raft::NodeId;
 
 use super::membership::Doubt;
@@ -22,8 +21,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 const ANSWER: Duration = Duration::from_secs(5);
 
 /// Fails if the directory may not take part in its cluster at this peer address.
-pub async fn require_original<D: Disk>(
-    place: &Place<D>,
+pub async fn require_original(
+    place: &Place,
     description: &Description,
     address: &str,
     network: &Network,

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use engine::disk::Disk;
+use engine::disk::AnyDisk;
 use engine::raft::NodeId;
 
 use super::frame::Hello;
@@ -41,7 +41,7 @@ pub fn found(settings: &Settings) -> Result<String, Error> {
 }
 
 /// [`found`] on any disk, which `path` names in errors.
-pub fn found_on<D: Disk>(disk: D, path: &Path, runtime: &dyn Runtime) -> Result<String, Error> {
+pub fn found_on(disk: AnyDisk, path: &Path, runtime: &dyn Runtime) -> Result<String, Error> {
     let place = Place { disk, path: path.into() };
     let mut description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
     let mut membership = description.cluster.take().map_or_else(|| new_cluster(description.id.get(), runtime), Ok)?;
@@ -52,7 +52,7 @@ pub fn found_on<D: Disk>(disk: D, path: &Path, runtime: &dyn Runtime) -> Result<
 }
 
 /// Creates a node with a cluster that nobody has asked for in so many words. [`Cluster::start`] stores it.
-pub fn found_unconfirmed<D: Disk>(place: &Place<D>, runtime: &dyn Runtime) -> Result<Description, Error> {
+pub fn found_unconfirmed(place: &Place, runtime: &dyn Runtime) -> Result<Description, Error> {
     let description = place.create()?;
     let membership = new_cluster(description.id.get(), runtime)?;
     Ok(description.with(&Membership { doubt: Some(Doubt::Unconfirmed), ..membership }))
@@ -80,7 +80,7 @@ impl Founding {
     }
 }
 
-impl<D: Disk> Cluster<D> {
+impl Cluster {
     pub(super) fn is_on_probation(&self) -> bool {
         self.founding.probation_ticks > 0 && self.membership.contacts.len() == 1
     }

@@ -4,10 +4,8 @@
 //! all nodes therefore hold back new transactions. The leader hands over as soon as the last lock is released, and after half a
 //! second in any case. The held transactions then begin under the new leader.
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::raft::{NodeId, Raft, Role, Term};
-
-use crate::host::HostNode;
 
 /// The leader waits at least and at most so many ticks for locks. Transactions that have just begun have none yet.
 const MIN_DRAIN_TICKS: u32 = 2;
@@ -56,7 +54,7 @@ impl Handover {
         self.hold.is_some()
     }
 
-    pub fn tick<D: Disk>(&mut self, node: &mut HostNode<D>) {
+    pub fn tick(&mut self, node: &mut Node) {
         if let Some(hold) = &mut self.hold {
             hold.ticks += 1;
         }

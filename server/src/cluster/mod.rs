@@ -32,7 +32,7 @@ mod status;
 
 use std::collections::BTreeSet;
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::node::protocol::Message;
 use engine::node::{self, Input, Roster};
 use engine::raft::{NodeId, Raft};
@@ -56,7 +56,6 @@ pub use status::{Checks, Member, MemberState, Role, Status};
 
 use crate::directory::{Description, Place};
 use crate::failure::Error;
-use crate::host::HostNode;
 use crate::hub::Hub;
 use crate::runtime::Socket;
 
@@ -69,9 +68,9 @@ pub enum Event {
 }
 
 /// A node's part in its cluster, beside Raft.
-pub struct Cluster<D: Disk> {
+pub struct Cluster {
     id: NodeId,
-    place: Place<D>,
+    place: Place,
     /// The rest of `node.json`.
     description: Description,
     membership: Membership,
@@ -92,10 +91,10 @@ pub struct Cluster<D: Disk> {
     forgotten: BTreeSet<NodeId>,
 }
 
-impl<D: Disk> Cluster<D> {
+impl Cluster {
     /// Notes a new start of the node, durably. A node that is in no cluster founds one.
     pub fn start(
-        place: Place<D>,
+        place: Place,
         mut description: Description,
         Addresses { peer, sql }: Addresses,
         network: &Network,
@@ -155,7 +154,7 @@ impl<D: Disk> Cluster<D> {
         id == self.id || self.peers.connections.contains_key(&id)
     }
 
-    pub fn tick(&mut self, node: &mut HostNode<D>) -> Result<(), Error> {
+    pub fn tick(&mut self, node: &mut Node) -> Result<(), Error> {
         self.roster = node.roster(self.membership.id.0)?;
         node.follow_roster(&self.roster, self.peers.connections.keys().copied());
         self.is_removed |= node.has_left(&self.roster, self.id);
@@ -174,7 +173,7 @@ impl<D: Disk> Cluster<D> {
         Ok(())
     }
 
-    fn forget_departed(&mut self, node: &HostNode<D>) {
+    fn forget_departed(&mut self, node: &Node) {
         for id in self.roster.retired().filter(|id| *id != self.id && node.has_left(&self.roster, *id)) {
             if !self.forgotten.insert(id) {
                 continue;
@@ -193,7 +192,7 @@ impl<D: Disk> Cluster<D> {
         }
     }
 
-    pub fn take(&mut self, event: Event, node: &mut HostNode<D>) -> Result<(), Error> {
+    pub fn take(&mut self, event: Event, node: &mut Node) -> Result<(), Error> {
         match event {
             Event::Accepted { hello, socket } => self.meet(&hello, socket, None)?,
             Event::Dialled { address, result } => self.dialled(&address, result)?,
@@ -210,7 +209,7 @@ impl<D: Disk> Cluster<D> {
         Ok(())
     }
 
-    fn take_frame(&mut self, from: NodeId, frame: Frame, node: &mut HostNode<D>) -> Result<(), Error> {
+    fn take_frame(&mut self, from: NodeId, frame: Frame, node: &mut Node) -> Result<(), Error> {
         match frame {
             Frame::Message(message) if (message.from(), message.to()) == (from, self.id) => {
                 node.step(Input::Peer(message))?;

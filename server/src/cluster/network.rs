@@ -5,8 +5,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::disk::Disk;
-
 use super::frame::{self, Greeting, Hello};
 use super::orders::{Answer, Order};
 use super::{Cluster, Event};
@@ -111,7 +109,7 @@ pub struct Reception {
 }
 
 impl Reception {
-    pub fn new<D: Disk>(network: Network, cluster: Option<&Cluster<D>>, hub: Hub) -> Self {
+    pub fn new(network: Network, cluster: Option<&Cluster>, hub: Hub) -> Self {
         Self { network, hello: cluster.map(Cluster::hello), hub }
     }
 

@@ -4,7 +4,7 @@
 
 use std::num::NonZero;
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::node::RosterChange;
 use engine::raft::NodeId;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,6 @@ use super::handover::HANDOVER_TICKS;
 use super::membership::Enrolment;
 use super::status::{Status, has_vote};
 use crate::failure::Error;
-use crate::host::HostNode;
 
 /// A proposal is repeated after so many ticks.
 const REPEAT_TICKS: u32 = 20;
@@ -73,17 +72,17 @@ struct Progress {
 }
 
 impl Orders {
-    pub fn take<D: Disk>(
+    pub fn take(
         &mut self,
         order: Order,
         reply: oneshot::Sender<Answer>,
-        node: &mut HostNode<D>,
-        cluster: Option<&mut Cluster<D>>,
+        node: &mut Node,
+        cluster: Option<&mut Cluster>,
     ) -> Result<(), Error> {
         self.advance(Progress { order, ticks: 0, leader: None }, reply, node, cluster)
     }
 
-    pub fn tick<D: Disk>(&mut self, node: &mut HostNode<D>, mut cluster: Option<&mut Cluster<D>>) -> Result<(), Error> {
+    pub fn tick(&mut self, node: &mut Node, mut cluster: Option<&mut Cluster>) -> Result<(), Error> {
         for (progress, reply) in std::mem::take(&mut self.0) {
             let progress = Progress { ticks: progress.ticks.saturating_add(1), ..progress };
             self.advance(progress, reply, node, cluster.as_deref_mut())?;
@@ -92,7 +91,7 @@ impl Orders {
     }
 
     /// Tells a new node of its vote in the turn in which its cluster begins to depend on it.
-    pub fn end_turn<D: Disk>(&mut self, node: &HostNode<D>, cluster: &Cluster<D>) {
+    pub fn end_turn(&mut self, node: &Node, cluster: &Cluster) {
         for (_, reply) in
             self.0.extract_if(.., |(progress, _)| progress.order == Order::AwaitVote && has_joined(node, cluster))
         {
@@ -100,12 +99,12 @@ impl Orders {
         }
     }
 
-    fn advance<D: Disk>(
+    fn advance(
         &mut self,
         mut progress: Progress,
         reply: oneshot::Sender<Answer>,
-        node: &mut HostNode<D>,
-        cluster: Option<&mut Cluster<D>>,
+        node: &mut Node,
+        cluster: Option<&mut Cluster>,
     ) -> Result<(), Error> {
         progress.leader = progress.leader.or(node.raft().leader());
         let answer = match (progress.order, cluster) {
@@ -129,12 +128,7 @@ impl Orders {
 
 /// Each method returns `None` while its order is under way.
 impl Progress {
-    fn enroll<D: Disk>(
-        &self,
-        token: u64,
-        node: &mut HostNode<D>,
-        cluster: &Cluster<D>,
-    ) -> Result<Option<Answer>, Error> {
+    fn enroll(&self, token: u64, node: &mut Node, cluster: &Cluster) -> Result<Option<Answer>, Error> {
         if cluster.is_on_probation() {
             return Ok(None);
         }
@@ -152,12 +146,7 @@ impl Progress {
         self.propose(RosterChange::Enroll { token }, node, cluster)
     }
 
-    fn remove<D: Disk>(
-        &self,
-        id: NodeId,
-        node: &mut HostNode<D>,
-        cluster: &Cluster<D>,
-    ) -> Result<Option<Answer>, Error> {
+    fn remove(&self, id: NodeId, node: &mut Node, cluster: &Cluster) -> Result<Option<Answer>, Error> {
         let (roster, members) = (&cluster.roster, node.raft().members());
         if node.has_left(roster, id) || id == node.id() && cluster.is_removed() {
             return Ok(Some(Answer::Done));
@@ -191,19 +180,14 @@ impl Progress {
         self.propose(RosterChange::Retire { id, after: roster.retired().count() as u8 }, node, cluster)
     }
 
-    fn propose<D: Disk>(
-        &self,
-        change: RosterChange,
-        node: &mut HostNode<D>,
-        cluster: &Cluster<D>,
-    ) -> Result<Option<Answer>, Error> {
+    fn propose(&self, change: RosterChange, node: &mut Node, cluster: &Cluster) -> Result<Option<Answer>, Error> {
         if self.ticks.is_multiple_of(REPEAT_TICKS) {
             node.change_roster(cluster.membership.id.0, change)?;
         }
         Ok(None)
     }
 
-    fn transfer<D: Disk>(&self, to: Option<NodeId>, node: &HostNode<D>, cluster: &mut Cluster<D>) -> Option<Answer> {
+    fn transfer(&self, to: Option<NodeId>, node: &Node, cluster: &mut Cluster) -> Option<Answer> {
         let (leader, voters) = (node.raft().leader(), &node.raft().members().voters);
         if leader.is_some() && to.map_or(leader != self.leader, |to| leader == Some(to)) {
             return Some(Answer::Done);
@@ -229,7 +213,7 @@ impl Progress {
         }
     }
 
-    fn resign<D: Disk>(&self, node: &HostNode<D>, cluster: &mut Cluster<D>) -> Option<Answer> {
+    fn resign(&self, node: &Node, cluster: &mut Cluster) -> Option<Answer> {
         let (raft, id) = (node.raft(), node.id());
         let has_successor = raft.members().voters.iter().any(|voter| *voter != id && cluster.reaches(*voter));
         // The successor may need the vote of this node.
@@ -245,7 +229,7 @@ impl Progress {
     }
 }
 
-fn has_joined<D: Disk>(node: &HostNode<D>, cluster: &Cluster<D>) -> bool {
+fn has_joined(node: &Node, cluster: &Cluster) -> bool {
     // While the old voters must agree too, the new node cannot stand in for one of them. A second node never can.
     let is_promoted = has_vote(node) && node.raft().members().outgoing.len() <= 1;
     (cluster.was_voter || is_promoted) && !cluster.is_on_probation()

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use engine::disk::Disk;
 use engine::raft::NodeId;
 
 use super::connection::{Connection, ConnectionId};
@@ -92,7 +91,7 @@ impl Peers {
     }
 }
 
-impl<D: Disk> Cluster<D> {
+impl Cluster {
     pub(super) fn tick_peers(&mut self) {
         let peers = &mut self.peers;
         for (peer, _) in peers.connections.extract_if(.., |_, connection| connection.tick() >= SILENT_TICKS) {

@@ -1,12 +1,11 @@
 //! What a node knows of itself and of its cluster.
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::node::ReplicaState;
 use engine::raft::{self, Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use crate::host::HostNode;
 
 /// The view of one node. It needs no quorum, and so can be out of date.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,7 +104,7 @@ impl Status {
         self.checks.as_ref().is_some_and(|checks| checks.replica != ReplicaState::Sound)
     }
 
-    pub(crate) fn of<D: Disk>(node: &HostNode<D>, cluster: Option<&Cluster<D>>) -> Self {
+    pub(crate) fn of(node: &Node, cluster: Option<&Cluster>) -> Self {
         let (raft, id) = (node.raft(), node.id());
         let members = raft.members();
         let member = |other: NodeId| {
@@ -155,6 +154,6 @@ impl Status {
 }
 
 /// Whether the node has its data, and its vote counts.
-pub(super) fn has_vote<D: Disk>(node: &HostNode<D>) -> bool {
+pub(super) fn has_vote(node: &Node) -> bool {
     node.serves_clients() && !node.is_recovering() && node.raft().members().has_voter(node.id())
 }

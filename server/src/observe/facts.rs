@@ -1,6 +1,6 @@
 //! What the thread of the node tells about it, for SQL and for the metrics. Both show its [`Status`].
 
-use engine::disk::Disk;
+use engine::node::Node;
 use engine::sql::monitor::{MemberFacts, NodeFacts};
 
 use engine::storage::{self, AnyStorage, PoolUse, Storage};
@@ -8,7 +8,6 @@ use prometheus_client::metrics::histogram::Histogram;
 
 use super::Turns;
 use crate::cluster::{Member, Status};
-use crate::host::HostNode;
 
 pub(crate) struct Figures {
     pub node: Status,
@@ -24,7 +23,7 @@ pub(crate) struct Figures {
 }
 
 impl Figures {
-    pub fn of<D: Disk>(node: &HostNode<D>, status: Status, turns: &Turns) -> Self {
+    pub fn of(node: &Node, status: Status, turns: &Turns) -> Self {
         let store = node.machine().store();
         let pool = if let AnyStorage::BTree(tree) = store.storage() { Some(tree.pool_use()) } else { None };
         Self {

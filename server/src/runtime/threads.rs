@@ -10,7 +10,6 @@ use std::thread;
 
 use tokio::sync::oneshot;
 
-use crate::directory::Files;
 use crate::hub::STACK;
 use crate::job::Job;
 
@@ -27,11 +26,11 @@ impl JobThreads {
         Self { running: Some(running), ended }
     }
 
-    pub fn starter(&self) -> impl Fn(Job<Files>) + use<> {
+    pub fn starter(&self) -> impl Fn(Job) + use<> {
         let running = self.running.clone();
         move |job| {
             let running = running.clone();
-            let run = move |job: Job<Files>| {
+            let run = move |job: Job| {
                 job.stream(Some(&engine::workers::Threads));
                 drop(running);
             };

@@ -117,7 +117,7 @@ settings! {
     /// How many bytes can wait for a peer that reads slowly. Further messages are dropped, and sent again later.
     peer_queue_size: usize = 8 << 20, Size(64 << 10, 1 << 32), Restart;
     /// A larger commit goes through the log in parts of this size. The links between the nodes should carry one in 100 ms.
-    commit_part_size: usize = engine_postgres::gateway_options().commit_part_bytes, Size(1 << 10, 8 << 20), Restart;
+    commit_part_size: usize = engine::node::GatewayOptions::default().commit_part_bytes, Size(1 << 10, 8 << 20), Restart;
 
     /// The directory of a Unix socket for clients.
     unix_socket_directory: Option<PathBuf> = None, Optional(Path), Fixed;

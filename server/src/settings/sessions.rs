@@ -21,7 +21,7 @@ pub(super) fn is_setting(name: &str) -> bool {
 
 pub(super) fn checked_value(name: &str, value: &OsStr, origin: &Origin) -> Result<String, Error> {
     let value = value.to_str().ok_or_else(|| Error::wrong(origin, format!("{name} is no text"), "it must be UTF-8"))?;
-    match SessionDefault::check(name, value, engine_postgres::gateway_options().most) {
+    match SessionDefault::check(name, value, engine::node::GatewayOptions::default().most) {
         Ok(()) => Ok(value.into()),
         Err(error) => {
             Err(Error::wrong(origin, &*error.message, error.hint.as_deref().unwrap_or("give a value that SET takes")))

@@ -1,6 +1,7 @@
 //! Opens the store of a node as the settings ask.
 
-use engine::disk::{self, Disk, ErrorKind};
+use engine::disk::AnyDisk;
+use engine::disk::{self, ErrorKind};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{
@@ -66,24 +67,24 @@ pub fn parse_page_size(text: &str) -> Result<usize, String> {
 
 impl Settings {
     /// An existing store keeps its engine and its size of pages.
-    pub(crate) fn open_store<D: Disk>(
+    pub(crate) fn open_store(
         &self,
-        disk: &D,
+        disk: &AnyDisk,
         freshness: Freshness,
         plugins: &Plugins,
-    ) -> Result<AnyStorage<D>, storage::Error> {
+    ) -> Result<AnyStorage, storage::Error> {
         self.open_store_in(disk, STORE, freshness, plugins)
     }
 
     /// Opens a store as a node does, in any directory of the disk.
     #[doc(hidden)]
-    pub fn open_store_in<D: Disk>(
+    pub fn open_store_in(
         &self,
-        disk: &D,
+        disk: &AnyDisk,
         dir: &str,
         freshness: Freshness,
         plugins: &Plugins,
-    ) -> Result<AnyStorage<D>, storage::Error> {
+    ) -> Result<AnyStorage, storage::Error> {
         let engine = Engine::of(disk, dir)?.unwrap_or(self.new_engine());
         let options = BTreeOptions {
             page_size: self.page_size.unwrap_or(BTreeOptions::default().page_size),
@@ -158,7 +159,7 @@ impl Settings {
     }
 
     /// Fails if a store that [`Settings::open_store`] has opened ignores a setting.
-    pub(crate) fn check_store<D: Disk>(&self, store: &AnyStorage<D>) -> Result<(), Mismatch> {
+    pub(crate) fn check_store(&self, store: &AnyStorage) -> Result<(), Mismatch> {
         self.check_found(store.engine().expect("the store of a server has files"))?;
         if let (Some(wanted), AnyStorage::BTree(tree)) = (self.page_size, store)
             && wanted != tree.page_size()
@@ -235,7 +236,7 @@ mod tests {
         let right = settings("echo", "color = crimson");
         right.check_engine(None, &plugins).unwrap();
         for freshness in [Freshness::Kept, Freshness::Empty] {
-            let echo = right.open_store(&MemDisk::new(), freshness, &plugins).err().unwrap();
+            let echo = right.open_store(&AnyDisk::local(MemDisk::new()), freshness, &plugins).err().unwrap();
             assert!(echo.to_string().contains("crimson"), "{echo}");
         }
         for (engine, text, expected) in [

@@ -173,7 +173,9 @@ fn alter_system_changes_nothing_unless_it_has_written_its_file() {
 #[test]
 fn a_new_store_has_the_pages_and_the_pool_of_the_settings() {
     let settings = Settings { page_size: Some(8 << 10), pool_size: 1 << 20, ..Settings::default() };
-    let store = settings.open_store(&MemDisk::new(), Freshness::Kept, &Plugins::default()).unwrap();
+    let store = settings
+        .open_store(&engine::disk::AnyDisk::local(MemDisk::new()), Freshness::Kept, &Plugins::default())
+        .unwrap();
     let survey = store.sample().unwrap().unwrap();
     assert_eq!((survey.page_size, survey.pool.capacity), (8 << 10, 128));
 }

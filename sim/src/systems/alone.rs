@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use engine::disk::AnyDisk;
 use engine::disk::DeferringDisk;
 use engine::node::Freshness;
 use engine::storage::{self, AnyStorage};
@@ -18,7 +19,7 @@ use super::source::Source;
 use crate::explain::plain;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
-use crate::universe::orrery::{NodeDisk, encryption};
+use crate::universe::orrery::{disk::yielding, encryption};
 
 /// How many other seeds shrinking tries, once a scenario is small.
 const OTHER_SEEDS: usize = 24;
@@ -177,8 +178,8 @@ impl Engine {
         })
     }
 
-    /// Opens the store. It has the type of a node's store, because each further type would compile the stores again.
-    pub(super) fn open(&self, disk: &SimDisk) -> Result<AnyStorage<NodeDisk>, storage::Error> {
+    /// Opens the store.
+    pub(super) fn open(&self, disk: &SimDisk) -> Result<AnyStorage, storage::Error> {
         self.open_as(disk, Freshness::Kept, false)
     }
 
@@ -188,18 +189,16 @@ impl Engine {
         disk: &SimDisk,
         freshness: Freshness,
         defers_writes: bool,
-    ) -> Result<AnyStorage<NodeDisk>, storage::Error> {
+    ) -> Result<AnyStorage, storage::Error> {
         let layout = self.layout.of_process(process_on(disk));
-        let disk = match self.unlock(disk)? {
-            NodeDisk::Direct(files) if defers_writes => NodeDisk::Deferring(DeferringDisk::new(files)),
-            disk => disk,
-        };
-        self.storage.open_with(disk, "data", freshness, layout)
+        let files = self.unlock(disk)?;
+        let files = if defers_writes { AnyDisk::new(DeferringDisk::new(files)) } else { files };
+        self.storage.open_with(yielding(files), "data", freshness, layout)
     }
 
     /// The disk as a process that starts now sees it.
-    pub(super) fn unlock(&self, disk: &SimDisk) -> Result<NodeDisk, storage::Error> {
-        Ok(NodeDisk::Direct(encryption::unlock(disk, self.encrypted, process_on(disk))?))
+    pub(super) fn unlock(&self, disk: &SimDisk) -> Result<AnyDisk, storage::Error> {
+        Ok(encryption::unlock(disk, self.encrypted, process_on(disk))?)
     }
 
     pub(super) fn rows(&self) -> [(String, String); 2] {

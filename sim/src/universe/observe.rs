@@ -24,7 +24,7 @@ impl Universe {
         }
         let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
         self.system.format_founder(1, &disk);
-        let node = match self.system.open(1, 0, &disk) {
+        let node = match OrreryNode::open(&self.system, 1, 0, engine::node::VERSION, &disk) {
             Ok(node) if node.repair() == Repair::Nothing => node,
             other => {
                 let why = other.map_or_else(|death| death.to_string(), |node| format!("{:?}", node.repair()));

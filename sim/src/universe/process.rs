@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::convert::Infallible;
 use std::rc::Rc;
 
+use engine::node::{NEXT_VERSION, VERSION};
 use sim_core::isolation::resume_caught_panic;
 use tracing::Instrument;
 
@@ -26,10 +27,8 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
     // Probes are counted for the whole thread. Those that others passed since the last call are not this node's.
     universe.film_probes(None);
     universe.acting.set(Some(id));
-    let mut node = universe.system.open(id, seed, &disk)?;
-    if universe.operator.has_upgraded(id) {
-        node.support_next_version();
-    }
+    let version = if universe.operator.has_upgraded(id) { NEXT_VERSION } else { VERSION };
+    let mut node = OrreryNode::open(&universe.system, id, seed, version, &disk)?;
     universe.film_probes(Some(id));
     if let Some(time) = universe.time_of(id) {
         node.tell_time(time);

@@ -6,7 +6,6 @@ use std::task::{Context, Poll, Waker};
 use engine::Database;
 use engine::database::Session;
 use engine::sql::types::Value;
-use engine::storage::Memory;
 use scenarios::{
     Client, Executed, Failure, Overrides, Recorder, Scenario, Verdict, WorkloadKind, judge, run_client, run_final,
     run_setup,
@@ -15,13 +14,13 @@ use scenarios::{
 /// A client that never waits. It loses the answer to each fifth COMMIT, and every other one of these COMMITs too.
 struct Embedded<'a> {
     id: u64,
-    database: &'a Database<Memory>,
-    session: Session<Memory>,
+    database: &'a Database,
+    session: Session,
     commits: u64,
 }
 
 impl<'a> Embedded<'a> {
-    fn new(id: u64, database: &'a Database<Memory>) -> Self {
+    fn new(id: u64, database: &'a Database) -> Self {
         let mut session = database.session();
         session.execute("SET dialect = postgresql").unwrap();
         Self { id, database, session, commits: 0 }
@@ -66,7 +65,7 @@ fn the_engine_agrees_with_the_model() {
     let overrides = Overrides { scenario: Some(WorkloadKind::Generated), clients: Some(4), ..Overrides::default() };
     for seed in 0..effort::scaled(30) {
         let (scenario, database, mut recorder) =
-            (Scenario::draw(seed, &overrides), Database::in_memory(), Recorder::new());
+            (Scenario::draw(seed, &overrides), Database::transient(), Recorder::new());
         let setup = at_once(run_setup(&scenario.workload, &mut Embedded::new(0, &database), &mut recorder)).unwrap();
         for program in &scenario.clients {
             at_once(run_client(

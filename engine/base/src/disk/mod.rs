@@ -6,6 +6,7 @@
 //! kernel may have dropped the dirty pages (PostgreSQL's fsyncgate). Only recovery repeats its reads ([`READ_TRIES`]),
 //! because it gives up what it cannot read. Paths are UTF-8, relative to the disk's root, and separated by `/`.
 
+mod any;
 mod deferring;
 mod encrypted;
 mod memory;
@@ -22,6 +23,7 @@ mod writing;
 
 use std::fmt;
 
+pub use any::{AnyDisk, AnyFile};
 pub use deferring::{DeferringDisk, DeferringFile};
 #[doc(hidden)]
 pub use encrypted::is_file_of_keyring;

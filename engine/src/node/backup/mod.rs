@@ -15,7 +15,6 @@ use std::sync::{Arc, Weak};
 pub use file::{BackupHeader, BackupReader, RestoreError};
 
 use super::Node;
-use crate::disk::Disk;
 use crate::mvcc::{self, Export};
 use crate::raft::Index;
 use crate::storage::{self, Storage};
@@ -102,7 +101,7 @@ impl Backups {
     }
 }
 
-impl<D: Disk, S: Storage> Node<D, S> {
+impl Node {
     /// Begins a backup. The node waits `patience` ticks for a quorum to confirm that its data is current. After that the backup
     /// fails, or with `allows_stale` takes what the node has, and says so in its [header](BackupHeader).
     pub fn begin_backup(&self, patience: u64, allows_stale: bool) -> Backup {

@@ -17,7 +17,6 @@ use super::Call;
 use crate::locks::{Answer, Lock};
 use crate::mvcc::{Store, Txn, UnlockedReads, space};
 use crate::sql;
-use crate::storage::Storage;
 
 /// What a staged commit keeps in case that it loses its locks.
 pub(in crate::node) struct Reclaim {
@@ -77,7 +76,7 @@ impl Gateway {
 
     /// Takes the lock table's answer, and returns whether the commit goes on. The store must have the commits of all who have had
     /// the locks meanwhile. So it has also applied a last entry that an earlier leader had logged, and none is proposed twice.
-    pub(super) fn end_reclaim<S: Storage>(&mut self, client: ClientId, answer: &Answer, store: &Store<S>) -> bool {
+    pub(super) fn end_reclaim(&mut self, client: ClientId, answer: &Answer, store: &Store) -> bool {
         let session = self.session(client);
         let reclaim = session.waiting.reclaim().expect("the client reclaims its locks");
         reclaim.call = None;

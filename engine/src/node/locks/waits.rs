@@ -23,7 +23,6 @@ use super::{Answered, Call, Link};
 use crate::locks::Request;
 use crate::raft::{Index, Raft};
 use crate::sql::{self, locking};
-use crate::storage::Storage;
 use engine_base::mix::splitmix64;
 
 /// A statement that has run, and waits for the lock table.
@@ -149,10 +148,10 @@ impl Gateway {
     }
 
     /// Continues the sessions whose answers have come, or all if the link has ended. Returns whether there were any.
-    pub(in crate::node) fn end_waits<S: Storage>(
+    pub(in crate::node) fn end_waits(
         &mut self,
         raft: &Raft,
-        machine: &Machine<S>,
+        machine: &Machine,
         out: &mut Ready,
     ) -> Result<bool, Error> {
         let Some(link) = &mut self.link else { return Ok(false) };

@@ -7,7 +7,7 @@ use crate::node::command::Command;
 use crate::node::expiry::Expiry;
 use crate::node::protocol::ClientId;
 use crate::raft::Entry;
-use crate::storage::{self, Storage};
+use crate::storage::{self};
 
 /// The state that a command has met.
 pub(in crate::node) struct Before {
@@ -18,7 +18,7 @@ pub(in crate::node) struct Before {
     records: Vec<(ClientId, u64)>,
 }
 
-impl<S: Storage> Machine<S> {
+impl Machine {
     pub(in crate::node) fn check_copies(&self) -> Result<(), mvcc::Error> {
         let version = self.store().get_meta(VERSION_KEY)?.map_or(VERSION, |bytes| bytes[0]);
         assert_eq!(self.version, version, "the cluster version is not that of the store");

@@ -2,11 +2,12 @@
 
 use super::{Content, FILE, RATE, SnapshotMessage};
 use crate::disk::{self, Disk, File as _};
+use crate::disk::{AnyDisk, AnyFile};
 use crate::raft::{Entry, Index, NodeId, Options, Raft, Term};
 use engine_base::mix::splitmix64;
 
-pub(in crate::node) struct Download<D: Disk> {
-    file: D::File,
+pub(in crate::node) struct Download {
+    file: AnyFile,
     seed: u64,
     attempts: usize,
     /// How many sources were silent. Each one lengthens the wait for the next, which may only be slow.
@@ -29,9 +30,9 @@ struct Attempt {
     received: usize,
 }
 
-impl<D: Disk> Download<D> {
+impl Download {
     /// `seed` must differ from that of all earlier downloads.
-    pub fn new(disk: &D, seed: u64) -> Result<Self, disk::Error> {
+    pub fn new(disk: &AnyDisk, seed: u64) -> Result<Self, disk::Error> {
         Ok(Self { file: disk.open(FILE)?, seed, attempts: 0, timeouts: 0, attempt: None })
     }
 
@@ -70,7 +71,7 @@ impl<D: Disk> Download<D> {
     }
 
     /// Takes an answer. Once the file is whole and durable, returns the snapshot's base and the term of its sender.
-    pub fn receive(&mut self, message: SnapshotMessage, disk: &D) -> Result<Option<(Entry, Term)>, disk::Error> {
+    pub fn receive(&mut self, message: SnapshotMessage, disk: &AnyDisk) -> Result<Option<(Entry, Term)>, disk::Error> {
         let is_next = |attempt: &&mut Attempt| (attempt.transfer, attempt.count) == (message.transfer, message.number);
         let Some(attempt) = self.attempt.as_mut().filter(is_next) else {
             probe!("a chunk of a snapshot came late or twice");

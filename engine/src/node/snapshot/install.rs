@@ -4,14 +4,15 @@ use super::super::room::Room;
 use super::super::{Error, Machine};
 use super::{FILE, FORMAT, RATE, digest, packing};
 use crate::disk::{self, Disk, ErrorKind, File as _};
+use crate::disk::{AnyDisk, AnyFile};
 use crate::raft::Index;
 use crate::storage::{self, Storage};
 
 /// The length and the digest before each chunk.
 const HEADER: u32 = 8;
 
-pub(in crate::node) struct Install<D: Disk> {
-    file: D::File,
+pub(in crate::node) struct Install {
+    file: AnyFile,
     index: Index,
     is_cleared: bool,
     /// Where the next chunk begins, and the digest up to there.
@@ -19,14 +20,14 @@ pub(in crate::node) struct Install<D: Disk> {
     digest: u32,
 }
 
-impl<D: Disk> Install<D> {
-    pub fn new(disk: &D, index: Index) -> Result<Self, disk::Error> {
+impl Install {
+    pub fn new(disk: &AnyDisk, index: Index) -> Result<Self, disk::Error> {
         Ok(Self { file: disk.open(FILE)?, index, is_cleared: false, offset: 0, digest: 0 })
     }
 
     /// Returns whether there is more to do. In the end the store is at the snapshot's index, unless the file is damaged or of
     /// another snapshot.
-    pub fn step<S: Storage>(&mut self, machine: &mut Machine<S>, room: Option<Room>) -> Result<bool, Error> {
+    pub fn step(&mut self, machine: &mut Machine, room: Option<Room>) -> Result<bool, Error> {
         if !self.is_cleared {
             let keys = room.map_or(usize::MAX, |room| room.removable_keys(&machine.store().storage().status()));
             self.is_cleared = machine.replace(|store| store.clear_part(keys.min(RATE.get() / 64)))?;

@@ -6,7 +6,7 @@ use super::super::{Error, Machine};
 use super::{Chunk, Content, FORMAT, SnapshotMessage, digest, packing};
 use crate::mvcc::Export;
 use crate::raft::{NodeId, Raft, Role};
-use crate::storage::{self, Compression, Storage};
+use crate::storage::{self, Compression};
 
 knob! {
     /// How many bytes of the store are read for a chunk.
@@ -71,11 +71,11 @@ impl Uploads {
         SnapshotMessage { from: to, to: from, transfer, number, content: Content::Refused }
     }
 
-    pub fn answer<S: Storage>(
+    pub fn answer(
         &mut self,
         request: &SnapshotMessage,
         raft: &Raft,
-        machine: &Machine<S>,
+        machine: &Machine,
     ) -> Result<Option<SnapshotMessage>, Error> {
         let &SnapshotMessage { from, to, transfer, number, content: Content::Fetch(least) } = request else {
             return Ok(None);
@@ -106,7 +106,7 @@ impl Uploads {
 }
 
 impl Upload {
-    fn read_next<S: Storage>(&mut self, machine: &Machine<S>, compression: Compression) -> Result<(), Error> {
+    fn read_next(&mut self, machine: &Machine, compression: Compression) -> Result<(), Error> {
         let Self { export: Some(export), chunk, .. } = self else { return Ok(()) };
         if machine.applied() > chunk.base.index {
             probe!("a store took commits while it sent a snapshot");

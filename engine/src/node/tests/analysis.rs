@@ -8,7 +8,7 @@ use crate::storage::encoding::keycode::prefix_range;
 
 fn group() -> Group {
     let mut group = Group::new(100_000, Retention::default());
-    (1..=3).for_each(|id| group.cluster.node_mut(id).unwrap().renew_statistics(5));
+    (1..=3).for_each(|id| group.cluster.node_mut(id).unwrap().reconfigure(|tuning| tuning.analyze_ticks = Some(5)));
     group
 }
 
@@ -91,7 +91,7 @@ fn a_count_takes_its_time_unless_it_is_urgent() {
         let start = now(&group);
         group.write(next);
         assert!(now(&group) < start + 20, "{next} has waited");
-        group.cluster.node_mut(group.leader).unwrap().renew_statistics(5);
+        group.cluster.node_mut(group.leader).unwrap().reconfigure(|tuning| tuning.analyze_ticks = Some(5));
         (1..10).find(|_| rest(&mut group) > 0)
     };
     assert_eq!(rests_until_statistics(1 << 30, "SELECT 1"), Some(4));

@@ -32,9 +32,10 @@ fn parts(cluster: &mut Cluster, id: NodeId, mut backup: Backup) -> Result<Vec<Ve
 /// A disk with the single node that a backup yields.
 fn restore(file: &[u8]) -> Result<MemDisk, RestoreError> {
     let disk = MemDisk::new();
-    let store = || open_store(&disk)(Freshness::Kept).unwrap();
+    let files = crate::disk::AnyDisk::local(disk.clone());
+    let store = || open_store(&files, Freshness::Kept).unwrap();
     BackupReader::new(file)?.load(store(), |_| {})?;
-    node::rescue(&disk, &disk, store(), |_| 0).unwrap();
+    node::rescue(&files, &files, store(), |_| 0).unwrap();
     Ok(disk)
 }
 
@@ -189,9 +190,10 @@ fn a_restored_node_gives_out_no_id_of_a_transaction_again() {
     for (now, wanted) in [(0, (1_u64 << 32) + 1), (1_800_000_000_000, 1_800_000_000_000_001)] {
         let mut cluster = Cluster::new(1);
         let disk = MemDisk::new();
-        let store = || open_store(&disk)(Freshness::Kept).unwrap();
+        let files = crate::disk::AnyDisk::local(disk.clone());
+        let store = || open_store(&files, Freshness::Kept).unwrap();
         BackupReader::new(&file[..]).unwrap().load(store(), |_| {}).unwrap();
-        node::rescue_at(Some(now), &disk, &disk, store(), |_| 0).unwrap();
+        node::rescue_at(Some(now), &files, &files, store(), |_| 0).unwrap();
         *cluster.disk(1) = disk;
         cluster.start(1);
         cluster.elect();

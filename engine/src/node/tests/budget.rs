@@ -16,7 +16,7 @@ const ENDLESS: &str = "DO $$ BEGIN LOOP END LOOP; END $$";
 /// Clients of a node that is set up like the server's. A tick has 10 ms.
 pub(super) fn clients() -> Clients {
     let mut cluster = Cluster::new(1);
-    cluster.gateway = GatewayOptions { steps_at_once: 5_000, ..GatewayOptions::default() };
+    cluster.gateway = GatewayOptions { steps_at_once: 5_000, ..GatewayOptions::native() };
     Clients::of(cluster)
 }
 

@@ -40,7 +40,7 @@ fn a_client_learns_of_members_and_writes_only_on_voters() {
 fn an_expired_transaction_is_unknown_and_does_not_run_again() {
     const INSERT: &str = "INSERT INTO t VALUES (1)";
     let mut clients = Clients::new();
-    clients.cluster.node_mut(1).unwrap().expire_outcomes(16);
+    clients.cluster.node_mut(1).unwrap().reconfigure(|tuning| tuning.outcome_retention = Some(16));
     clients.execute(0, "CREATE TABLE t (x INT)", 1, false).unwrap();
     clients.execute(0, INSERT, 2, false).unwrap();
     for position in 1..=40 {

@@ -3,24 +3,37 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::disk::{Disk, MemDisk};
+use crate::disk::AnyDisk;
+use crate::disk::MemDisk;
 use crate::node::protocol::{Message, Reply, Request};
-use crate::node::{self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention, Signal};
+use crate::node::{
+    self, Config, Error, Freshness, GatewayOptions, Input, Job, Node, Ready, Retention, Signal, TemporaryFiles, Tuning,
+};
 use crate::raft::{self, NodeId, Role};
+use crate::storage::AnyStorage;
 use crate::storage::{self, BitCask, BitCaskOptions, Compression};
 
-type Replica = Node<MemDisk, BitCask<MemDisk>>;
+pub(super) fn open_store(disk: &AnyDisk, freshness: Freshness) -> Result<AnyStorage, storage::Error> {
+    let open = if freshness == Freshness::Kept { BitCask::open } else { BitCask::open_empty };
+    open(disk.clone(), "store", BitCaskOptions::default()).map(AnyStorage::BitCask)
+}
 
-pub(super) fn open_store<D: Disk>(disk: &D) -> impl FnMut(Freshness) -> Result<BitCask<D>, storage::Error> {
-    |freshness| match freshness {
-        Freshness::Kept => BitCask::open(disk.clone(), "store", BitCaskOptions::default()),
-        Freshness::Empty => BitCask::open_empty(disk.clone(), "store", BitCaskOptions::default()),
+/// A node that begins no work by itself, with short timeouts.
+pub(super) fn quiet(id: NodeId) -> Config {
+    Config {
+        raft: raft::Options::default(),
+        gateway: GatewayOptions::native(),
+        flush_every: 4,
+        retention: None,
+        history: None,
+        tuning: Tuning::passive(),
+        ..Config::new(id)
     }
 }
 
 struct Host {
     disk: MemDisk,
-    node: Option<Replica>,
+    node: Option<Node>,
     lives: u64,
 }
 
@@ -46,6 +59,8 @@ pub(super) struct Cluster {
     pub gateway: GatewayOptions,
     /// For the nodes that start from now on.
     pub compression: Compression,
+    pub version: u8,
+    pub temporary_files: Option<TemporaryFiles>,
     /// Nodes that have stopped with an error. If it is `None`, such an error fails the test.
     pub stopped: Option<Vec<(NodeId, Error)>>,
 }
@@ -69,8 +84,10 @@ impl Cluster {
             jobs: Vec::new(),
             retention: None,
             limits: None,
-            gateway: GatewayOptions::default(),
+            gateway: GatewayOptions::native(),
             compression: Compression::None,
+            version: node::VERSION,
+            temporary_files: None,
             stopped: None,
         }
     }
@@ -87,11 +104,11 @@ impl Cluster {
         self.hosts.keys().copied().collect()
     }
 
-    pub fn node(&self, id: NodeId) -> Option<&Replica> {
+    pub fn node(&self, id: NodeId) -> Option<&Node> {
         self.hosts[&id].node.as_ref()
     }
 
-    pub fn node_mut(&mut self, id: NodeId) -> Option<&mut Replica> {
+    pub fn node_mut(&mut self, id: NodeId) -> Option<&mut Node> {
         self.hosts.get_mut(&id)?.node.as_mut()
     }
 
@@ -108,23 +125,20 @@ impl Cluster {
     pub fn try_start(&mut self, id: NodeId) -> Result<(), Error> {
         let peers = self.hosts.keys().copied().filter(|&peer| peer != id).collect();
         let config = Config {
-            buggify: 0,
-            id,
             peers,
-            raft: raft::Options::default(),
             gateway: self.gateway.clone(),
-            flush_every: 4,
             retention: self.retention,
+            history: self.limits,
+            version: self.version,
+            temporary_files: self.temporary_files.clone(),
+            tuning: Tuning { compression: self.compression, ..Tuning::passive() },
+            ..quiet(id)
         };
         let host = self.hosts.get_mut(&id).unwrap();
         assert!(host.node.is_none(), "node {id} runs already");
         host.lives += 1;
         let seed = host.lives * 100 + u64::from(id);
-        let node = host.node.insert(Node::open(config, host.disk.clone(), seed, open_store(&host.disk))?);
-        node.compress(self.compression);
-        if let Some(limits) = self.limits {
-            node.follow_readers(limits);
-        }
+        host.node = Some(Node::open(config, AnyDisk::local(host.disk.clone()), seed, &mut open_store)?);
         Ok(())
     }
 
@@ -155,7 +169,7 @@ impl Cluster {
         self.turn(id, |node| node.step(input));
     }
 
-    fn turn(&mut self, id: NodeId, step: impl FnOnce(&mut Replica) -> Result<(), Error>) {
+    fn turn(&mut self, id: NodeId, step: impl FnOnce(&mut Node) -> Result<(), Error>) {
         let host = self.hosts.get_mut(&id).unwrap();
         let Some(node) = &mut host.node else { return };
         if let Err(error) = step(node) {

@@ -61,7 +61,7 @@ fn a_node_that_its_leader_contradicts_ends_and_recovers() {
         for (later, restarts) in [(0, false), (0, true), (2, true), (6, false), (6, true)] {
             let mut cluster = forked(has_equal_terms, later);
             if compacts {
-                cluster.node_mut(1).unwrap().limit_log(0);
+                cluster.node_mut(1).unwrap().reconfigure(|tuning| tuning.log_margin = Some(0));
                 pass(&mut cluster, 10);
                 let raft = cluster.node(1).unwrap().raft();
                 assert_eq!(raft.base_index(), raft.last_index());
@@ -149,7 +149,7 @@ fn an_outvoted_node_gives_no_snapshot() {
     assert_eq!(compare(&mut cluster, &[1, 2, 3]), [Sound, Outvoted, Sound]);
     cluster.kill(3);
     insert(&mut cluster, 1, 20..25);
-    cluster.node_mut(1).unwrap().limit_log(0);
+    cluster.node_mut(1).unwrap().reconfigure(|tuning| tuning.log_margin = Some(0));
     pass(&mut cluster, 30);
     cluster.start(3);
     pass(&mut cluster, 100);

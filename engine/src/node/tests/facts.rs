@@ -48,7 +48,7 @@ impl Monitor for Recording {
 
 fn monitored() -> (Clients, Arc<Recording>) {
     let mut cluster = Cluster::new(1);
-    cluster.gateway = GatewayOptions { steps_at_once: 50, locking: Locking::On, ..GatewayOptions::default() };
+    cluster.gateway = GatewayOptions { steps_at_once: 50, locking: Locking::On, ..GatewayOptions::native() };
     let (mut clients, monitor) = (Clients::of(cluster), Arc::<Recording>::default());
     clients.cluster.node(1).unwrap().monitor(1, Arc::clone(&monitor) as _);
     clients.execute(0, "CREATE TABLE t (id SERIAL PRIMARY KEY, v BOOLEAN)", 1, false).unwrap();

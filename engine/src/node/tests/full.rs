@@ -4,48 +4,42 @@ use std::collections::BTreeSet;
 
 use super::cluster::open_store;
 use super::panics::statement;
+use crate::disk::AnyDisk;
 use crate::disk::{DeferringDisk, Disk, File as _};
 use crate::mvcc::Commit;
 use crate::node::peer_space::SpaceReport;
 use crate::node::protocol::{Body, Message, ReplyBody, Request};
-use crate::node::{self, Command, Config, GatewayOptions, Input, Node, Ready};
+use crate::node::{self, Command, Config, Input, Node, Ready};
 use crate::raft;
 use crate::sql::{Output, SqlState};
-use crate::storage::{BTree, BTreeOptions, BitCask};
+use crate::storage::AnyStorage;
+use crate::storage::{BTree, BTreeOptions};
 use engine_testing::faulty::FaultyDisk;
 
 /// The only node of a cluster, with one client.
-struct Alone<D: Disk> {
-    node: Node<D, BitCask<D>>,
+struct Alone {
+    node: Node,
     connection: u64,
     requests: u64,
 }
 
 fn config() -> Config {
-    Config {
-        id: 1,
-        peers: BTreeSet::new(),
-        raft: raft::Options::default(),
-        gateway: GatewayOptions::default(),
-        flush_every: 4,
-        // A collection is always due.
-        retention: Some(1),
-        buggify: 0,
-    }
+    // A collection is always due.
+    Config { retention: Some(1), ..super::cluster::quiet(1) }
 }
 
-fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node<D, BitCask<D>> {
-    Node::open(config(), disk.clone(), earlier_lives + 1, open_store(disk)).unwrap()
+fn open<D: Disk>(disk: &D, earlier_lives: u64) -> Node {
+    Node::open(config(), AnyDisk::local(disk.clone()), earlier_lives + 1, &mut open_store).unwrap()
 }
 
-impl<D: Disk> Alone<D> {
-    fn start(disk: &D) -> Self {
+impl Alone {
+    fn start(disk: &impl Disk) -> Self {
         node::format(disk).unwrap();
         Self::open(disk, 0)
     }
 
     /// Each life of the node has its own seed and its own numbers of transactions.
-    fn open(disk: &D, earlier_lives: u64) -> Self {
+    fn open(disk: &impl Disk, earlier_lives: u64) -> Self {
         let node = open(disk, earlier_lives);
         let mut alone = Self { node, connection: 0, requests: 100 * earlier_lives };
         let ReplyBody::Connected(connection) = alone.ask(Body::Connect) else { panic!("not connected") };
@@ -87,7 +81,7 @@ impl<D: Disk> Alone<D> {
     }
 }
 
-fn rows(client: &mut Alone<impl Disk>) -> usize {
+fn rows(client: &mut Alone) -> usize {
     match client.execute("SELECT id FROM t", false) {
         Ok(Output::Select { rows, .. }) => rows.len(),
         other => panic!("{other:?}"),
@@ -232,11 +226,11 @@ fn append(prev_index: u64, commands: Vec<Command>) -> Input {
 }
 
 /// Node 1 of three, which keeps a reserve and defers the writes that find no space.
-fn start_follower(disk: &FaultyDisk) -> Node<DeferringDisk<FaultyDisk>, BitCask<DeferringDisk<FaultyDisk>>> {
+fn start_follower(disk: &FaultyDisk) -> Node {
     node::format(disk).unwrap();
     let deferring = DeferringDisk::new(disk.clone());
     let config = Config { peers: [2, 3].into(), ..config() };
-    let mut node = Node::open(config, deferring.clone(), 1, open_store(&deferring)).unwrap();
+    let mut node = Node::open(config, AnyDisk::local(deferring.clone()), 1, &mut open_store).unwrap();
     node.keep_reserve().unwrap();
     node
 }
@@ -259,7 +253,7 @@ fn a_full_follower_waits_and_catches_up() {
 fn a_mute_follower_blames_its_disk_however_long_it_has_no_leader() {
     let disk = FaultyDisk::default();
     let mut node = start_follower(&disk);
-    node.limit_wait_for_leader(100);
+    node.reconfigure(|tuning| tuning.leaderless_ticks = Some(100));
     let mut client = Alone { node, connection: 0, requests: 0 };
     let ReplyBody::Connected(connection) = client.ask(Body::Connect) else { panic!("not connected") };
     client.connection = connection;
@@ -286,8 +280,9 @@ fn a_full_follower_takes_no_removal_whose_pages_would_use_up_its_reserve() {
         let disk = FaultyDisk::default();
         node::format(&disk).unwrap();
         let config = Config { peers: [2, 3].into(), ..config() };
-        let store = |_| BTree::open(disk.clone(), "store", BTreeOptions::default());
-        let mut node = Node::open(config, disk.clone(), 1, store).unwrap();
+        let mut store =
+            |disk: &AnyDisk, _| BTree::open(disk.clone(), "store", BTreeOptions::default()).map(AnyStorage::BTree);
+        let mut node = Node::open(config, AnyDisk::local(disk.clone()), 1, &mut store).unwrap();
         node.keep_reserve().unwrap();
         node.step(append(0, write(1, ROWS, Some(vec![7; 900])))).unwrap();
         while node.ready(&mut Ready::default()).unwrap() {}

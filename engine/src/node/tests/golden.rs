@@ -65,7 +65,7 @@ impl Runner {
         if command == "cluster" {
             let mut cluster = Cluster::new(node(args)?);
             cluster.retention = args.take_key("retention").map(str::parse).transpose()?;
-            let default = GatewayOptions::default();
+            let default = GatewayOptions::native();
             cluster.gateway = GatewayOptions {
                 idle_ticks: args.take_key("idle").map_or(Ok(default.idle_ticks), str::parse)?,
                 max_commit_bytes: args.take_key("limit").map_or(Ok(default.max_commit_bytes), str::parse)?,

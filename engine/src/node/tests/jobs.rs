@@ -7,20 +7,19 @@ use super::panics::{Clients, statement};
 use crate::node::protocol::{Body, Message, ReplyBody};
 use crate::node::{Command, Done, GatewayOptions, Input, Job, Replica};
 use crate::sql::{Output, SqlState};
-use crate::storage::Memory;
 
 const fn is_sent<T: Send>() {}
 
 /// Jobs can run on other threads.
 const _: () = {
     is_sent::<(Job, Done)>();
-    is_sent::<Replica<Memory>>();
+    is_sent::<Replica>();
 };
 
 /// Clients of a node that makes a job of each statement with more steps.
 fn clients(steps_at_once: u64) -> Clients {
     let mut cluster = Cluster::new(1);
-    cluster.gateway = GatewayOptions { steps_at_once, ..GatewayOptions::default() };
+    cluster.gateway = GatewayOptions { steps_at_once, ..GatewayOptions::native() };
     Clients::of(cluster)
 }
 

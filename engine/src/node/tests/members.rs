@@ -66,10 +66,8 @@ fn the_version_rises_with_the_last_node() {
     let mut cluster = filled(3);
     let restart = |cluster: &mut Cluster, id, is_new| {
         cluster.kill(id);
+        cluster.version = if is_new { NEXT_VERSION } else { VERSION };
         cluster.start(id);
-        if is_new {
-            cluster.node_mut(id).unwrap().support_next_version();
-        }
         pass(cluster, 100);
         execute(cluster, 1, &["UPDATE t SET x = x + 1"]);
         cluster.node(1).unwrap().machine().version()

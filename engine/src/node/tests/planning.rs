@@ -101,7 +101,7 @@ fn it_makes_no_difference_where_planning_is_interrupted() {
     ];
     let play = |steps_at_once| {
         let mut cluster = Cluster::new(1);
-        cluster.gateway = GatewayOptions { steps_at_once, ..GatewayOptions::default() };
+        cluster.gateway = GatewayOptions { steps_at_once, ..GatewayOptions::native() };
         let mut clients = Clients::of(cluster);
         (1..).zip(script).map(|(number, sql)| clients.execute(0, sql, number, false).unwrap()).collect::<Vec<_>>()
     };

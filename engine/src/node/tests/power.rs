@@ -1,12 +1,13 @@
 //! Nodes that lose power: what they have promised is on their disks, and their stores never get ahead of their logs.
 
-use super::repair::{OnFaulty, open, used};
+use super::repair::{open, used};
+use crate::node::Node;
 use crate::node::protocol::Message;
 use crate::node::{Input, Ready, Repair};
 use crate::raft::{self, Append, Entry, Envelope, Index, Payload};
 
 /// Gives a node the entries from 7 to `last`, as the leader of its term would.
-fn append(node: &mut OnFaulty, last: Index, commit: Index) {
+fn append(node: &mut Node, last: Index, commit: Index) {
     let entries = (7..=last).map(|index| Entry { index, term: 2, payload: Payload::Empty }).collect();
     let append = Append { prev_index: 6, prev_term: 2, entries, commit, round: 0, matched: 0 };
     let message = raft::Message::Append(append);

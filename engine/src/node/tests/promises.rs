@@ -2,17 +2,18 @@
 //! or any part of it.
 
 use super::cluster::open_store;
-use super::repair::{OnFaulty, open};
+use super::repair::open;
+use crate::disk::AnyDisk;
 use crate::mvcc::{Commit, Store};
+use crate::node::Node;
 use crate::node::protocol::Message;
 use crate::node::{self, Command, Freshness, Input, Machine, Ready};
 use crate::raft::{self, Append, Entry, Envelope, Index, NodeId, Payload, Term};
 use crate::sql::Output;
-use crate::storage::BitCask;
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 /// Node 1 of a new cluster of three.
-fn start() -> (FaultyDisk, OnFaulty) {
+fn start() -> (FaultyDisk, Node) {
     let disk = FaultyDisk::default();
     node::format(&disk).unwrap();
     let node = open(&disk, 1).unwrap();
@@ -20,7 +21,7 @@ fn start() -> (FaultyDisk, OnFaulty) {
 }
 
 /// Gives a node an input, and returns the messages that leave when the turn ends.
-fn turn(node: &mut OnFaulty, input: Input) -> Vec<raft::Message> {
+fn turn(node: &mut Node, input: Input) -> Vec<raft::Message> {
     node.step(input).unwrap();
     let (mut ready, mut sent) = (Ready::default(), Vec::new());
     let mut more = true;
@@ -46,7 +47,7 @@ fn message(from: NodeId, term: Term, message: raft::Message) -> Input {
 }
 
 /// Cuts the power, which loses everything that is not synced, and starts the node again.
-fn lose_power(disk: &FaultyDisk, node: OnFaulty) -> OnFaulty {
+fn lose_power(disk: &FaultyDisk, node: Node) -> Node {
     drop(node);
     disk.crash(|| false);
     open(disk, 2).unwrap()
@@ -87,8 +88,8 @@ fn replaced_entries_survive() {
     assert_eq!((node.raft().last_index(), node.raft().last_term()), (2, 2));
 }
 
-fn machine(disk: &FaultyDisk) -> Result<Machine<BitCask<FaultyDisk>>, crate::mvcc::Error> {
-    Ok(Machine::new(Store::new(open_store(disk)(Freshness::Kept)?)?, 1))
+fn machine(disk: &FaultyDisk) -> Result<Machine, crate::mvcc::Error> {
+    Ok(Machine::new(Store::new(open_store(&AnyDisk::local(disk.clone()), Freshness::Kept)?)?, 1))
 }
 
 /// A commit of client `index` that writes a key of its own.

@@ -4,12 +4,14 @@
 use std::collections::BTreeSet;
 
 use super::cluster::{Cluster, open_store};
+use crate::disk::AnyDisk;
 use crate::disk::{Disk, ErrorKind, File, MemDisk};
 use crate::mvcc::Store;
 use crate::node::protocol::{Body, ReplyBody, Request};
-use crate::node::{self, Config, Error, Freshness, GatewayOptions, Machine, Node, Repair};
+use crate::node::{self, Config, Error, Freshness, Machine, Node, Repair};
 use crate::raft::{self, Entry, HardState, Log, NodeId, Opened, Payload};
-use crate::storage::{self, BitCask, BitCaskOptions, Memory, Storage};
+use crate::storage::AnyStorage;
+use crate::storage::{self, Storage};
 use engine_testing::faulty::{Fault, FaultyDisk, Random};
 
 pub(super) const LOG: &str = "raft/log";
@@ -237,29 +239,21 @@ fn a_node_that_its_peers_cannot_spare_stops() {
 }
 
 pub(super) fn config() -> Config {
-    Config {
-        buggify: 0,
-        id: 1,
-        peers: BTreeSet::from([2, 3]),
-        raft: raft::Options::default(),
-        gateway: GatewayOptions::default(),
-        flush_every: 4,
-        retention: None,
-    }
+    Config { peers: BTreeSet::from([2, 3]), ..super::cluster::quiet(1) }
 }
 
 #[test]
 fn a_store_in_memory_needs_no_repair() {
     let disk = MemDisk::new();
     let mut asked = Vec::new();
-    let node = Node::open(config(), disk.clone(), 1, |freshness| {
+    let node = Node::open(config(), AnyDisk::local(disk.clone()), 1, &mut |_, freshness| {
         asked.push(freshness);
-        Ok(Memory::new())
+        Ok(AnyStorage::in_memory())
     });
     assert!(node.unwrap().is_recovering());
     assert_eq!(asked, [Freshness::Empty]);
     // The first start has begun a new log, but the node never took part. The second start continues with that log.
-    let node = Node::open(config(), disk, 2, |_| Ok(Memory::new())).unwrap();
+    let node = Node::open(config(), AnyDisk::local(disk), 2, &mut |_, _| Ok(AnyStorage::in_memory())).unwrap();
     assert_eq!((node.is_recovering(), node.repaired()), (true, &Repair::LogLost(None)));
 }
 
@@ -273,7 +267,7 @@ pub(super) fn used() -> FaultyDisk {
     log.sync().unwrap();
     log.append(None, &entries[3..]).unwrap();
     log.sync().unwrap();
-    let store = BitCask::open(disk.clone(), "store", BitCaskOptions::default()).unwrap();
+    let store = open_store(&AnyDisk::local(disk.clone()), Freshness::Kept).unwrap();
     let mut machine = Machine::new(Store::new(store).unwrap(), 1);
     for entry in &entries {
         machine.apply(entry).unwrap();
@@ -289,15 +283,13 @@ fn damage_durably(disk: &FaultyDisk, path: &str) {
     disk.put(path, &bytes);
 }
 
-pub(super) type OnFaulty = Node<FaultyDisk, BitCask<FaultyDisk>>;
-
-pub(super) fn open(disk: &FaultyDisk, seed: u64) -> Result<OnFaulty, Error> {
-    Node::open(config(), disk.clone(), seed, open_store(disk))
+pub(super) fn open(disk: &FaultyDisk, seed: u64) -> Result<Node, Error> {
+    Node::open(config(), AnyDisk::local(disk.clone()), seed, &mut open_store)
 }
 
 /// Loses power at each operation of `open`, and again during the next attempt. Whenever `open` succeeds, `check` must
 /// hold.
-fn crash_everywhere(disk: fn() -> FaultyDisk, check: fn(&OnFaulty)) {
+fn crash_everywhere(disk: fn() -> FaultyDisk, check: fn(&Node)) {
     let operations = {
         let disk = disk();
         disk.restart_process();
@@ -323,7 +315,7 @@ fn crash_everywhere(disk: fn() -> FaultyDisk, check: fn(&OnFaulty)) {
 
 #[test]
 fn a_crash_in_the_middle_of_amnesia_never_makes_a_voter() {
-    let check = |node: &OnFaulty| {
+    let check = |node: &Node| {
         assert!(node.is_recovering());
         assert!(matches!(node.repaired(), Repair::LogLost(_)), "{:?}", node.repaired());
         assert_eq!((node.raft().last_index(), node.machine().applied()), (0, 0));
@@ -369,11 +361,11 @@ fn what_cannot_be_read_is_repaired_like_damage() {
     let disk = used();
     let mut opened = 0;
     disk.fail(Some(("read", ErrorKind::Io)));
-    let node = Node::open(config(), disk.clone(), 1, |freshness| {
+    let node = Node::open(config(), AnyDisk::local(disk.clone()), 1, &mut |files, freshness| {
         assert_eq!(freshness, Freshness::Empty);
         opened += 1;
         disk.fail(None);
-        open_store(&disk)(freshness)
+        open_store(files, freshness)
     });
     let node = node.unwrap();
     let repair = node.repaired();
@@ -382,9 +374,9 @@ fn what_cannot_be_read_is_repaired_like_damage() {
 
     // Here only the store is unreadable.
     let disk = used();
-    let node = Node::open(config(), disk.clone(), 1, |freshness| {
+    let node = Node::open(config(), AnyDisk::local(disk.clone()), 1, &mut |files, freshness| {
         disk.fail((freshness == Freshness::Kept).then_some(("read", ErrorKind::Io)));
-        open_store(&disk)(freshness)
+        open_store(files, freshness)
     });
     let node = node.unwrap();
     assert!(matches!(node.repaired(), Repair::StoreRebuilt(storage::Error::Unreadable(_))), "{:?}", node.repaired());

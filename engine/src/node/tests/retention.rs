@@ -25,7 +25,7 @@ impl Group {
     pub fn new(positions: u64, limits: Retention) -> Self {
         let mut cluster = Cluster::new(3);
         (cluster.retention, cluster.limits) = (Some(positions), Some(limits));
-        cluster.gateway = GatewayOptions { locking: Locking::On, steps_at_once: 5_000, ..GatewayOptions::default() };
+        cluster.gateway = GatewayOptions { locking: Locking::On, steps_at_once: 5_000, ..GatewayOptions::native() };
         (1..=3).for_each(|id| cluster.start(id));
         let leader = cluster.elect();
         let mut group = Self { cluster, leader, follower: leader % 3 + 1, clients: BTreeMap::new(), requests: 0 };
@@ -192,7 +192,7 @@ fn the_number_of_an_open_transaction_does_not_expire() {
     group.run(group.follower, "BEGIN ISOLATION LEVEL READ COMMITTED").unwrap();
     group.run(group.follower, "INSERT INTO t VALUES (1, 'own')").unwrap();
     group.churn(60);
-    group.cluster.node_mut(group.leader).unwrap().expire_outcomes(16);
+    group.cluster.node_mut(group.leader).unwrap().reconfigure(|tuning| tuning.outcome_retention = Some(16));
     group.wait(10);
     assert_eq!(group.run(group.follower, "COMMIT"), Ok(Output::Commit));
     group.wait(10);
@@ -306,11 +306,11 @@ fn only_a_superuser_gives_up_the_past() {
 #[test]
 fn beyond_the_size_limit_only_removals_work() {
     let mut group = Group::new(100_000, Retention::default());
-    group.cluster.node_mut(group.leader).unwrap().limit_data(Some(30_000));
+    group.cluster.node_mut(group.leader).unwrap().reconfigure(|tuning| tuning.max_data_bytes = Some(30_000));
     group.load("t");
     let grow = "INSERT INTO t SELECT -k, repeat('x', 200) FROM generate_series(1, 60) AS k";
     assert_eq!(group.run(group.leader, grow), Err(SqlState::DISK_FULL));
-    group.cluster.node_mut(group.leader).unwrap().limit_data(Some(20_000));
+    group.cluster.node_mut(group.leader).unwrap().reconfigure(|tuning| tuning.max_data_bytes = Some(20_000));
     assert_eq!(group.run(group.leader, "UPDATE t SET v = '' WHERE k = 1"), Err(SqlState::DISK_FULL));
     for sql in ["DELETE FROM t WHERE k > 50", "TRUNCATE t", "CREATE TABLE u (n INTEGER)", "DROP TABLE u", "VACUUM FULL"]
     {

@@ -101,7 +101,7 @@ fn a_sole_voter_withdraws_a_promotion_that_gets_no_answer() {
 #[test]
 fn without_a_leader_a_request_learns_whether_it_may_have_committed() {
     let mut cluster = filled(3);
-    cluster.node_mut(2).unwrap().limit_wait_for_leader(50);
+    cluster.node_mut(2).unwrap().reconfigure(|tuning| tuning.leaderless_ticks = Some(50));
     let mut ask = |client, statements: &[&str]| {
         cluster.heal();
         cluster.request(2, Request { client, connection: 0, request: 1, body: Body::Connect });

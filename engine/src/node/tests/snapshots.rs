@@ -18,7 +18,7 @@ pub(super) fn pass(cluster: &mut Cluster, ticks: usize) {
 pub(super) fn compact(cluster: &mut Cluster) {
     execute(cluster, 1, &["CREATE TABLE big AS SELECT repeat('x', 9999) FROM generate_series(1, 70)", "DELETE FROM t"]);
     for id in cluster.ids() {
-        cluster.node_mut(id).into_iter().for_each(|node| node.limit_log(0));
+        cluster.node_mut(id).into_iter().for_each(|node| node.reconfigure(|tuning| tuning.log_margin = Some(0)));
     }
     pass(cluster, 30);
     assert!(cluster.disk(1).open("raft/log").unwrap().len().unwrap() < 200);
@@ -100,13 +100,13 @@ fn a_message_with_a_wrong_bit_does_not_decode() {
 /// One node fetches a snapshot, and the other compacts its own log. Both lose power as soon as the log has its base.
 #[test]
 fn nothing_is_lost_with_the_power() {
-    let learn = |node: &mut super::repair::OnFaulty, last| {
+    let learn = |node: &mut crate::node::Node, last| {
         let entries = (7..=last).map(|index| Entry { index, term: 2, payload: Payload::Empty }).collect();
         let message =
             raft::Message::Append(Append { prev_index: 6, prev_term: 2, entries, commit: last, round: 0, matched: 0 });
         node.step(Input::Peer(Message::Raft(Envelope { from: 2, to: 1, term: 2, message }))).unwrap();
     };
-    let turn = |node: &mut super::repair::OnFaulty, input| {
+    let turn = |node: &mut crate::node::Node, input| {
         let mut ready = Ready::default();
         node.step(input).and_then(|()| node.ready(&mut ready)).unwrap();
         ready
@@ -118,7 +118,7 @@ fn nothing_is_lost_with_the_power() {
     let disks = [used(), used()];
     let [mut source, mut node] = disks.each_ref().map(|disk| open(disk, 1).unwrap());
     learn(&mut source, 7);
-    source.limit_log(0);
+    source.reconfigure(|tuning| tuning.log_margin = Some(0));
     while source.raft().base_index() == 0 {
         turn(&mut source, Input::Tick);
     }
@@ -178,7 +178,7 @@ fn chunks_are_compressed_if_the_sender_hears_the_wish_and_a_turn_installs_as_muc
     // Returns the size of the file, and the turns of its installation.
     let fetch = |compression, is_sender_old: bool| {
         let mut cluster = behind();
-        cluster.node_mut(3).unwrap().compress(compression);
+        cluster.node_mut(3).unwrap().reconfigure(|tuning| tuning.compression = compression);
         while !cluster.node(3).unwrap().raft().lacks_state() {
             let mut requests = turn(&mut cluster, 3, vec![Input::Tick]);
             while let Some(source) = requests.first().map(|request| request.to) {
@@ -205,7 +205,7 @@ fn chunks_are_compressed_if_the_sender_hears_the_wish_and_a_turn_installs_as_muc
 #[test]
 fn the_wish_for_compression_ends_with_its_transfer() {
     let mut cluster = behind();
-    cluster.node_mut(3).unwrap().compress(Lz4);
+    cluster.node_mut(3).unwrap().reconfigure(|tuning| tuning.compression = Lz4);
     let requests = turn(&mut cluster, 3, vec![Input::Tick]);
     let mut later = requests.last().unwrap().clone();
     later.transfer += 1;
@@ -222,8 +222,8 @@ fn the_wish_for_compression_ends_with_its_transfer() {
 fn a_compressed_log_is_compacted_as_early_as_a_plain_one() {
     let [plain, packed] = [Plain, Lz4].map(|compression| {
         let mut cluster = filled(1);
-        cluster.node_mut(1).unwrap().compress(compression);
-        cluster.node_mut(1).unwrap().limit_log(20_000);
+        cluster.node_mut(1).unwrap().reconfigure(|tuning| tuning.compression = compression);
+        cluster.node_mut(1).unwrap().reconfigure(|tuning| tuning.log_margin = Some(20_000));
         execute(&mut cluster, 1, &["CREATE TABLE big (x text)"]);
         let write = |_| {
             execute(&mut cluster, 1, &["INSERT INTO big VALUES (repeat('x', 9999))"]);

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 
 use super::panics::{Clients, statement};
+use crate::disk::AnyDisk;
 use crate::disk::{Disk, File as _, MemDisk};
 use crate::node::commits::SPARE_SPACE;
 use crate::node::protocol::ReplyBody;
@@ -15,9 +16,10 @@ use engine_testing::faulty::FaultyDisk;
 const SORT: &str = "SELECT i FROM generate_series(1, 6000) AS i ORDER BY md5(i::text) OFFSET 5990";
 
 /// Runs a statement that has to become a job, with little memory. Calls `pause` while it runs.
-fn spilled<D: Disk>(files: &TemporaryFiles<D>, sql: &str, pause: &dyn Fn()) -> Result<Output, SqlState> {
-    let mut clients = Clients::new();
-    clients.cluster.node_mut(1).unwrap().spill_to(files);
+fn spilled(files: &TemporaryFiles, sql: &str, pause: &dyn Fn()) -> Result<Output, SqlState> {
+    let mut cluster = super::cluster::Cluster::new(1);
+    cluster.temporary_files = Some(files.clone());
+    let mut clients = Clients::of(cluster);
     clients.execute(0, "SET work_mem = '64kB'", 1, false).unwrap();
     let request = clients.send(0, statement(sql, 2, false));
     let (_, job) = clients.cluster.jobs.pop().expect("a statement that needs files is a job");
@@ -37,7 +39,7 @@ fn names(disk: &impl Disk) -> Vec<String> {
 #[test]
 fn a_sort_beyond_work_mem_continues_in_files_which_go_with_it() {
     let (disk, most) = (MemDisk::new(), Cell::new(0));
-    let files = TemporaryFiles::open(disk.clone()).unwrap();
+    let files = TemporaryFiles::open(AnyDisk::local(disk.clone())).unwrap();
     let sorted = spilled(&files, SORT, &|| most.set(most.get().max(names(&disk).len())));
     assert_eq!(sorted, Ok(Clients::new().execute(0, SORT, 1, false).unwrap()));
     assert!(most.get() > 1);
@@ -54,7 +56,10 @@ fn a_damaged_file_fails_its_statement_whatever_handlers_it_has() {
                 disk.open(&format!("tmp/{name}")).unwrap().write_at(b"rot", 9).unwrap();
             }
         };
-        assert_eq!(spilled(&TemporaryFiles::open(disk.clone()).unwrap(), sql, &damage), Err(SqlState::IO_ERROR));
+        assert_eq!(
+            spilled(&TemporaryFiles::open(AnyDisk::local(disk.clone())).unwrap(), sql, &damage),
+            Err(SqlState::IO_ERROR)
+        );
         assert!(names(&disk).is_empty());
     }
 }
@@ -62,10 +67,10 @@ fn a_damaged_file_fails_its_statement_whatever_handlers_it_has() {
 #[test]
 fn the_next_start_removes_what_a_crash_has_left_and_nothing_else() {
     let disk = MemDisk::new();
-    std::mem::forget(TemporaryFiles::open(disk.clone()).unwrap().create().unwrap());
+    std::mem::forget(TemporaryFiles::open(AnyDisk::local(disk.clone())).unwrap().create().unwrap());
     disk.open("tmp/job-offers").unwrap();
     assert_eq!(names(&disk), ["job-0", "job-offers"]);
-    TemporaryFiles::open(disk.clone()).unwrap();
+    TemporaryFiles::open(AnyDisk::local(disk.clone())).unwrap();
     assert_eq!(names(&disk), ["job-offers"]);
 }
 
@@ -73,7 +78,7 @@ fn the_next_start_removes_what_a_crash_has_left_and_nothing_else() {
 fn all_files_together_leave_half_of_the_space_to_the_log() {
     const BLOCK: usize = 64 << 10;
     let disk = FaultyDisk::default();
-    let files = TemporaryFiles::open(disk.clone()).unwrap();
+    let files = TemporaryFiles::open(AnyDisk::local(disk.clone())).unwrap();
     // Files that are gone count no more.
     for _ in 0..2 {
         disk.limit_space(SPARE_SPACE.get() + 41 * BLOCK);

@@ -33,7 +33,7 @@ fn indexes(group: &mut Group) -> String {
 fn a_write_on_another_node_outdates_a_result() {
     let group = &mut group();
     let (id, sum) = (group.follower, "SELECT sum(a) FROM u");
-    group.cluster.node_mut(id).unwrap().cache_results(1 << 16);
+    group.cluster.node_mut(id).unwrap().reconfigure(|tuning| tuning.result_cache_bytes = 1 << 16);
     assert_eq!([value(group, id, sum), value(group, id, sum)], ["3", "3"]);
     group.write("DELETE FROM u WHERE a = 1");
     assert_eq!([value(group, id, sum), value(group, id, "SELECT hits FROM orrery_result_cache")], ["2", "1"]);
@@ -45,7 +45,13 @@ fn nodes_that_build_at_once_keep_the_limit() {
     search(group, group.leader, "t", "v = 'x'");
     search(group, group.follower, "u", "a = 1");
     for (limit, built) in [(0, "NULL"), (1, "true"), (3, "true true")] {
-        (1..=3).for_each(|id| group.cluster.node_mut(id).unwrap().build_advised_indexes(limit, 5));
+        (1..=3).for_each(|id| {
+            group
+                .cluster
+                .node_mut(id)
+                .unwrap()
+                .reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (limit, 5))
+        });
         assert_eq!(indexes(group), built);
     }
 }
@@ -57,15 +63,23 @@ fn another_node_finishes_an_interrupted_build() {
     // The build waits for this writer.
     group.write("BEGIN");
     group.write("INSERT INTO u VALUES (3, 3)");
-    group.cluster.node_mut(group.follower).unwrap().build_advised_indexes(1, 5);
+    group
+        .cluster
+        .node_mut(group.follower)
+        .unwrap()
+        .reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (1, 5));
     group.wait(10);
     let node = group.cluster.node_mut(group.follower).unwrap();
-    node.build_advised_indexes(0, 5);
+    node.reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (0, 5));
     node.cancel(node.own_client());
     group.wait(5);
     group.write("COMMIT");
     assert_eq!(indexes(group), "false");
-    group.cluster.node_mut(group.leader).unwrap().build_advised_indexes(1, 5);
+    group
+        .cluster
+        .node_mut(group.leader)
+        .unwrap()
+        .reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (1, 5));
     assert_eq!(indexes(group), "true");
     assert_eq!(value(group, group.leader, "SELECT b FROM u WHERE a = 3"), "3");
 }

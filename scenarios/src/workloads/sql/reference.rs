@@ -9,7 +9,6 @@ use engine::Database;
 use engine::database::{DatabaseOptions, Session};
 use engine::sql::types::Value;
 use engine::sql::{Error, Failure, Output};
-use engine::storage::Memory;
 use rand_chacha::ChaCha8Rng;
 use rand_core::Rng as _;
 
@@ -35,8 +34,8 @@ thread_local! {
 }
 
 pub(super) struct Reference {
-    database: Database<Memory>,
-    session: Session<Memory>,
+    database: Database,
+    session: Session,
     number: u64,
     dice: ChaCha8Rng,
 }
@@ -47,7 +46,8 @@ impl Reference {
         NOW_MS.set(BEGINNING_MS);
         let now: fn() -> u64 = || NOW_MS.get();
         let options = DatabaseOptions { time: has_clock.then_some(now), ..DatabaseOptions::default() };
-        let database = Database::on(Memory::new(), options).expect("an empty database opens");
+        let database =
+            Database::on(engine::storage::AnyStorage::in_memory(), options).expect("an empty database opens");
         // The number of a session seeds its random numbers.
         (0..number).for_each(|_| drop(database.session()));
         let mut session = database.session();

@@ -5,7 +5,6 @@ use super::Backend;
 use engine::mvcc::{Isolation, Store, Txn, View};
 use engine::sql::types::Value;
 use engine::sql::{self, AsOf, Error, Failure, Kind, Output, SessionState, SqlState, Statement, Step, Variables};
-use engine::storage::Memory;
 use rand_chacha::ChaCha8Rng;
 use scenarios::Executed;
 use std::collections::BTreeMap;
@@ -30,7 +29,7 @@ pub enum SqlBug {
 }
 
 pub struct SqlDatabase {
-    store: Store<Memory>,
+    store: Store,
     /// By client.
     sessions: BTreeMap<u64, SessionState>,
     /// In milliseconds since 1970.
@@ -51,7 +50,7 @@ impl Default for SqlDatabase {
 impl SqlDatabase {
     /// `None` is a database without bugs.
     pub fn new(bug: Option<SqlBug>) -> Self {
-        let store = Store::new(Memory::new()).expect("an empty store");
+        let store = Store::new(engine::storage::AnyStorage::in_memory()).expect("an empty store");
         Self { store, sessions: BTreeMap::new(), time: 0, commits: Vec::new(), bug, occasions: 0 }
     }
 
@@ -162,7 +161,7 @@ impl SqlDatabase {
     }
 }
 
-fn run(store: &Store<Memory>, txn: &mut Txn, statement: &Statement, params: &[Value]) -> Result<Output, Error> {
+fn run(store: &Store, txn: &mut Txn, statement: &Statement, params: &[Value]) -> Result<Output, Error> {
     sql::execute(statement, params, &mut View::new(store, txn)).map_err(told)
 }
 

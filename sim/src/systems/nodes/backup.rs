@@ -4,10 +4,11 @@ use engine::mvcc::{self, Store};
 use engine::node::{Backup, BackupError, BackupReader, BackupStep, Freshness, RestoreError};
 use sim_core::report::Counts;
 
-use super::machine::{Node, STORAGE, STORE, files, new_disk};
+use super::machine::{STORAGE, STORE, files, new_disk};
 use super::model::Model;
 use super::world::Phase;
 use super::{Broken, count_outcome};
+use engine::node::Node;
 
 const PATIENCE_TICKS: u64 = 20;
 

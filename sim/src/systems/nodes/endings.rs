@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sim_hardware::faults::FaultName;
 
 use super::faults::{Aim, is_allowed};
-use super::machine::{Data, Node, Process, STORAGE, STORE, files};
+use super::machine::{Data, Process, STORAGE, STORE, files};
 use super::network::{Effect, Rule, Scope};
 use super::recovery::{ELECTION_ROUNDS, Obstacle};
 use super::statement::PADDING_BYTES;
@@ -19,6 +19,7 @@ use super::{Broken, choose};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::Overrides;
+use engine::node::Node;
 
 const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;
 

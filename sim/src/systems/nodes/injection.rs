@@ -8,13 +8,14 @@ use engine::raft::{Payload, Plan, Role};
 use sim_core::machine::scaled;
 
 use super::faults::{Aim, Fault, LONGEST_ROUNDS, Step};
-use super::machine::{Machine, Node, STORE};
+use super::machine::{Machine, STORE};
 use super::network::{Effect, Network, Rule};
 use super::world::{Phase, World};
 use super::{Broken, choose};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{below, chance};
 use crate::universe::orrery::LOG;
+use engine::node::Node;
 
 const SNAPSHOT: &str = "raft/snapshot";
 

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use checkers::raft::Monitor;
+use engine::disk::AnyDisk;
 use engine::node::protocol::ReplyBody;
-use engine::node::{self, Config, GatewayOptions, Input, Job, Ready, ReplicaState, Retention};
+use engine::node::{self, Config, GatewayOptions, Input, Job, Node, Ready, ReplicaState, Retention, Tuning};
 use engine::raft;
 use engine::sql::types::Dialect;
-use engine::sql::{Inbox, Locking, Subscription};
-use engine::storage::{AnyStorage, Compression};
+use engine::sql::{Inbox, Locking, ParsedStatements, Subscription};
+use engine::storage::Compression;
 use scenarios::StorageOptions;
 use scenarios::streams::stream;
 
@@ -21,9 +22,7 @@ use super::statement::CHANNEL;
 use super::{Broken, choose};
 use crate::hardware::disk::{DiskOptions, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
-use crate::universe::orrery::{NodeDisk, encryption, locks, monitor};
-
-pub type Node = node::Node<NodeDisk, AnyStorage<NodeDisk>>;
+use crate::universe::orrery::{encryption, locks, monitor};
 
 /// The cheapest store that survives a crash.
 pub const STORAGE: StorageOptions =
@@ -48,8 +47,8 @@ pub fn new_disk(seed: u64, number: u8) -> SimDisk {
 }
 
 /// The disk as a process that starts now sees it.
-pub fn files(disk: &SimDisk) -> NodeDisk {
-    NodeDisk::Direct(disk.unseen(|| encryption::unlock(disk, false, 0)).expect("a plain disk needs no key"))
+pub fn files(disk: &SimDisk) -> AnyDisk {
+    disk.unseen(|| encryption::unlock(disk, false, 0)).expect("a plain disk needs no key")
 }
 
 pub struct Machine {
@@ -103,7 +102,6 @@ pub struct Process {
 
 fn config(id: u8, known_nodes: u8, options: Options, dice: &mut Dice) -> Config {
     Config {
-        id,
         peers: (1..=known_nodes).filter(|peer| *peer != id).collect(),
         raft: raft::Options {
             election_ticks: ELECTION_TICKS,
@@ -120,44 +118,48 @@ fn config(id: u8, known_nodes: u8, options: Options, dice: &mut Dice) -> Config 
             isolation: engine::mvcc::Isolation::ReadCommitted,
             locking: choose(dice, &[Locking::On, Locking::Off]),
             dialect: Dialect::Postgres,
-            ..GatewayOptions::default()
+            ..GatewayOptions::native()
         },
         flush_every: choose(dice, &[1, 4, 30, 1_000]),
         retention: Some(options.retention),
         buggify: choose(dice, &[0, 1]) * dice.draw(),
+        ..Config::new(id)
     }
 }
 
 impl Process {
-    /// Opens a node with all that a server turns on. Until its log has members, it knows the ids up to `known_nodes`.
+    /// Opens a node. Until its log has members, it knows the ids up to `known_nodes`.
     pub fn open(
         machine: &Machine,
         known_nodes: u8,
         version: u8,
         options: Options,
+        statements: &Arc<ParsedStatements>,
         dice: &mut Dice,
     ) -> Result<Self, node::Error> {
-        let files = files(&machine.disk);
-        let store = |freshness| STORAGE.open(files.clone(), STORE, freshness);
-        let mut node = Node::open(config(machine.id, known_nodes, options, dice), files.clone(), dice.draw(), store)?;
+        let (mut config, seed) = (config(machine.id, known_nodes, options, dice), dice.draw());
+        config.tuning = Tuning {
+            log_margin: Some(options.log_margin),
+            outcome_retention: Some(options.outcome_retention),
+            compression: choose(dice, &[Compression::None, Compression::None, Compression::Lz4]),
+            leaderless_ticks: choose(dice, &[Some(2), Some(8), None]),
+            result_cache_bytes: choose(dice, &[0, 1 << 16]),
+            ..Tuning::passive()
+        };
+        config.history = Some(Retention {
+            time_ms: choose(dice, &[None, None, Some(100)]),
+            bytes: choose(dice, &[2_000, u64::MAX]),
+            ..Retention::default()
+        });
+        let economizes_reads = chance(dice, 600_000);
+        config.tuning.analyze_ticks = chance(dice, 200_000).then_some(20);
+        (config.version, config.shared_statements) = (version, Some(Arc::clone(statements)));
+        let mut node = Node::open(config, files(&machine.disk), seed, &mut |disk, freshness| {
+            STORAGE.open(disk.clone(), STORE, freshness)
+        })?;
         node.end_faults();
-        node.limit_log(options.log_margin);
-        node.expire_outcomes(options.outcome_retention);
-        node.compress(choose(dice, &[Compression::None, Compression::None, Compression::Lz4]));
-        node.limit_wait_for_leader(choose(dice, &[2, 8, u64::MAX]));
-        node.cache_results(choose(dice, &[0, 1 << 16]));
-        let mut limits = Retention::default();
-        limits.time_ms = choose(dice, &[None, None, Some(100)]);
-        limits.bytes = choose(dice, &[2_000, u64::MAX]);
-        node.follow_readers(limits);
-        if chance(dice, 600_000) {
+        if economizes_reads {
             node.economize_reads();
-        }
-        if chance(dice, 200_000) {
-            node.renew_statistics(20);
-        }
-        if version == node::NEXT_VERSION {
-            node.support_next_version();
         }
         Ok(Self {
             node,

@@ -10,13 +10,12 @@ use engine::node::protocol::ClientId;
 use engine::node::{Applied, Machine, Outcome};
 use engine::sql::Output;
 use engine::sql::types::Value;
-use engine::storage::{AnyStorage, Memory};
+use engine::storage::AnyStorage;
 
 use super::Broken;
-use super::machine::Node;
 use super::statement::Write;
-use crate::universe::orrery::NodeDisk;
 use crate::universe::orrery::divergence::Listing;
+use engine::node::Node;
 
 pub const CHECKER: &str = "model";
 
@@ -58,7 +57,7 @@ pub enum Intent {
 }
 
 pub struct Model {
-    reference: Machine<AnyStorage<NodeDisk>>,
+    reference: Machine,
     /// By position.
     pub states: Vec<State>,
     /// The position and the time from which the table exists.
@@ -92,7 +91,7 @@ impl Change {
 
 impl Model {
     pub fn new() -> Self {
-        let store = Store::new(AnyStorage::Memory(Memory::new())).expect("memory does not fail");
+        let store = Store::new(AnyStorage::in_memory()).expect("memory does not fail");
         Self {
             reference: Machine::new(store, u64::MAX),
             states: vec![State::default()],

@@ -6,10 +6,11 @@
 use engine::node::NEXT_VERSION;
 
 use super::Broken;
-use super::machine::{ELECTION_TICKS, FaultEnds, Node, TICK_ROUNDS};
+use super::machine::{ELECTION_TICKS, FaultEnds, TICK_ROUNDS};
 use super::world::{Phase, World, describe};
 use crate::universe::orrery::{consistency, gauges};
 use crate::universe::turn::Gauge;
+use engine::node::Node;
 
 pub const ELECTION_ROUNDS: u64 = ELECTION_TICKS as u64 * TICK_ROUNDS;
 

@@ -14,7 +14,7 @@ use super::backup::RunningBackup;
 use super::client::{self, Client, Context};
 use super::endings::Ending;
 use super::faults::Fault;
-use super::machine::{FaultEnds, Machine, Node, Process, ROUND_MS, SKEW_ROUNDS, files, new_disk, true_time};
+use super::machine::{FaultEnds, Machine, Process, ROUND_MS, SKEW_ROUNDS, files, new_disk, true_time};
 use super::model::Model;
 use super::network::{Content, Network};
 use super::scenario::{Episode, Quota, Scenario};
@@ -22,6 +22,7 @@ use super::statement::SETUP;
 use super::{Broken, choose};
 use crate::hardware::draw::{Dice, Draw as _, below, chance};
 use crate::universe::orrery::monitor;
+use engine::node::Node;
 
 /// A node has at most so many backups under way.
 const MAX_BACKUPS: usize = 2;
@@ -255,8 +256,14 @@ impl<'a> World<'a> {
         self.record.event(format_args!("n{id} starts"));
         let machine = &mut self.machines[usize::from(id) - 1];
         machine.disk.restart();
-        let mut process = match Process::open(machine, known_nodes, self.version, self.scenario.options, &mut self.dice)
-        {
+        let mut process = match Process::open(
+            machine,
+            known_nodes,
+            self.version,
+            self.scenario.options,
+            &self.statements,
+            &mut self.dice,
+        ) {
             Ok(process) => process,
             Err(error) => return self.judge_end(id, &error),
         };
@@ -265,7 +272,6 @@ impl<'a> World<'a> {
             return Err(Broken::safety("durability", "corruption", message));
         }
         monitor::opened(&mut self.monitor, &process.node)?;
-        process.node.share_statements(Arc::clone(&self.statements));
         for peer in self.nodes_mut() {
             peer.greet(id);
             process.node.greet(peer.id());

@@ -20,7 +20,6 @@ use super::environment::Interleaving;
 use super::machines::{Machine, World};
 use crate::hardware::draw::{Dice, below, chance};
 use crate::host::stacks;
-use crate::universe::orrery::encryption::Files;
 use crate::universe::orrery::running::{finish, take_stack};
 use crate::universe::orrery::workers::Interleaved;
 
@@ -46,7 +45,7 @@ impl<'a> Jobs<'a> {
         Self { world, machine, running: RefCell::default() }
     }
 
-    pub fn start(&self, job: Job<Files>) {
+    pub fn start(&self, job: Job) {
         if self.machine.resources.0.read().lacks_threads {
             return job.refuse(&std::io::ErrorKind::WouldBlock.into());
         }
@@ -110,7 +109,7 @@ enum Stop {
 }
 
 impl Running {
-    fn new(job: Job<Files>, dice: Dice) -> Self {
+    fn new(job: Job, dice: Dice) -> Self {
         let is_abandoned = Rc::new(Cell::new(false));
         let gives_up = Rc::clone(&is_abandoned);
         let stack_bytes = stacks::ANY_STATEMENT;

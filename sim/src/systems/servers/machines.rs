@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::raft::Monitor;
-use engine::disk::{self, DeferringDisk, ErrorKind};
+use engine::disk::AnyDisk;
+use engine::disk::{self, ErrorKind};
 use engine::node;
 use engine::plugin::Plugins;
 use engine::storage::{self, AnyStorage};
@@ -38,7 +39,7 @@ use super::triggers::Triggers;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, Draw as _, below};
 use crate::run::verdict::{Finding, Verdict};
-use crate::universe::orrery::encryption::{self, Files};
+use crate::universe::orrery::encryption;
 
 /// The number of the machine of the clients and of the operator. No fault hits it.
 pub const OUTSIDE: u8 = 250;
@@ -112,12 +113,12 @@ enum State {
 
 impl Machine {
     /// The disk above its encryption, for one process.
-    pub fn unlock(&self) -> Result<Files, disk::Error> {
+    pub fn unlock(&self) -> Result<AnyDisk, disk::Error> {
         encryption::unlock(&self.disk, self.store.get().encrypted, self.entropy.borrow_mut().draw())
     }
 
     /// Opens the store while no server runs.
-    pub fn open_store(&self) -> Result<AnyStorage<DeferringDisk<Files>>, storage::Error> {
+    pub fn open_store(&self) -> Result<AnyStorage, storage::Error> {
         self.store.get().open(&self.unlock()?)
     }
 

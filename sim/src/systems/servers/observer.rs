@@ -7,7 +7,7 @@ use checkers::Violation;
 use checkers::raft::Monitor;
 use engine::node::{Ready, Repair};
 use madsim::time::sleep;
-use server::hosting::{HostNode, Observer};
+use server::hosting::Observer;
 use sim_core::machine::scaled;
 
 use super::hold::Hold;
@@ -15,10 +15,9 @@ use super::machines::{Machine, World};
 use super::network::elapsed;
 use crate::hardware::draw::{Dice, chance};
 use crate::run::verdict::{Finding, Verdict};
-use crate::universe::orrery::encryption::Files;
 use crate::universe::orrery::{gauges, locks, monitor};
 
-pub(super) type Node = HostNode<Files>;
+pub(super) type Node = engine::node::Node;
 
 /// Small knobs multiply the calls of a disk, which says nothing about a real server. So a healthy disk takes at most a tenth of
 /// an election timeout for a turn. Longer waits are faults.
@@ -92,7 +91,7 @@ impl ProcessObserver {
     }
 }
 
-impl Observer<Files> for ProcessObserver {
+impl Observer for ProcessObserver {
     fn opened(&mut self, node: &Node) {
         self.check_loss(node.repaired());
         self.machine.health.note_start();

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use engine::disk::AnyDisk;
 use engine::disk::DeferringDisk;
 use engine::node::Freshness;
 use engine::plugin::Plugins;
@@ -15,7 +16,6 @@ use sim_core::machine::{Invalid, scaled};
 
 use crate::hardware::draw::{Draw, below, chance};
 use crate::systems::source::Source;
-use crate::universe::orrery::encryption::Files;
 
 /// Each kind ignores the options that it does not have. Sizes are in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,10 +162,15 @@ impl Store {
     }
 
     /// It has the server's type of disk, because another one would compile all engines again.
-    pub(super) fn open(self, files: &Files) -> Result<AnyStorage<DeferringDisk<Files>>, storage::Error> {
+    pub(super) fn open(self, files: &AnyDisk) -> Result<AnyStorage, storage::Error> {
         let mut settings = Settings::default();
         self.apply_to(&mut settings);
-        settings.open_store_in(&DeferringDisk::new(files.clone()), STORE, Freshness::Kept, &Plugins::default())
+        settings.open_store_in(
+            &AnyDisk::new(DeferringDisk::new(files.clone())),
+            STORE,
+            Freshness::Kept,
+            &Plugins::default(),
+        )
     }
 }
 

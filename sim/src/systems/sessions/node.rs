@@ -10,13 +10,13 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use engine::disk::MemDisk;
+use engine::disk::{AnyDisk, MemDisk};
 use engine::node::protocol::Request;
-use engine::node::{self, Config, GatewayOptions, Input, Node, Ready};
+use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Tuning};
 use engine::raft::{self, Role};
 use engine::sql::monitor::NodeFacts;
 use engine::sql::{Output, ServerSettings};
-use engine::storage::Memory;
+use engine::storage::AnyStorage;
 use engine::workers::Workers;
 use engine_postgres::{Call, Response};
 
@@ -37,7 +37,7 @@ pub enum Interruption {
 }
 
 pub struct SingleNode {
-    node: Node<MemDisk, Memory>,
+    node: Node,
     ready: Ready,
     /// The numbers of requests and transactions, which all connections share.
     pub numbers: Arc<AtomicU64>,
@@ -50,17 +50,27 @@ pub struct SingleNode {
 
 impl SingleNode {
     /// A statement with more than `steps_at_once` becomes a job, whose parts have at most `part_rows`.
-    pub fn start(steps_at_once: u64, part_rows: usize, result_cache_bytes: usize) -> Self {
+    pub fn start(
+        steps_at_once: u64,
+        part_rows: usize,
+        result_cache_bytes: usize,
+        server_settings: Option<Arc<dyn ServerSettings>>,
+    ) -> Self {
         let knobs = Knobs::set([("node.result_part", 0), ("executor.batch", part_rows)]);
-        let disk = MemDisk::new();
+        let disk = AnyDisk::local(MemDisk::new());
         node::format(&disk).expect(SOUND);
-        let gateway = GatewayOptions { steps_at_once, ..engine_postgres::gateway_options() };
-        let raft = raft::Options::default();
-        let config =
-            Config { id: 1, peers: [].into(), raft, gateway, flush_every: u64::MAX, retention: None, buggify: 0 };
-        let mut node = Node::open(config, disk, 0, |_| Ok(Memory::new())).expect(SOUND);
+        let config = Config {
+            raft: raft::Options::default(),
+            gateway: GatewayOptions { steps_at_once, resend_ticks: 10, tick_ms: 10, ..GatewayOptions::default() },
+            flush_every: u64::MAX,
+            retention: None,
+            history: None,
+            server_settings,
+            tuning: Tuning { result_cache_bytes, ..Tuning::passive() },
+            ..Config::new(1)
+        };
+        let mut node = Node::open(config, disk, 0, &mut |_, _| Ok(AnyStorage::in_memory())).expect(SOUND);
         node.tell_time(TIME_MS);
-        node.cache_results(result_cache_bytes);
         let mut host = Self {
             node,
             ready: Ready::default(),
@@ -74,10 +84,6 @@ impl SingleNode {
             host.run_turns(None);
         }
         host
-    }
-
-    pub fn offer_settings(&mut self, settings: Arc<dyn ServerSettings>) {
-        self.node.offer_settings(settings);
     }
 
     pub fn position(&self) -> u64 {

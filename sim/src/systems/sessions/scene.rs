@@ -2,7 +2,9 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::Arc;
 
+use engine::sql::ServerSettings;
 use engine::storage::AnyStorage;
 use engine_postgres::Embedded;
 use engine_postgres::message::{Greeting, Status};
@@ -13,9 +15,8 @@ use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong};
 use crate::hardware::draw::{Dice, Draw as _, below};
-use crate::universe::orrery::NodeDisk;
 
-pub type Store = AnyStorage<NodeDisk>;
+pub type Store = AnyStorage;
 
 pub struct Scene {
     pub machine: Rc<Machine>,
@@ -40,8 +41,12 @@ impl Scene {
 
     /// Moves the dialogue to an empty node of its own.
     pub fn start_node(&mut self) -> Rc<RefCell<SingleNode>> {
+        self.start_node_with(None)
+    }
+
+    pub fn start_node_with(&mut self, settings: Option<Arc<dyn ServerSettings>>) -> Rc<RefCell<SingleNode>> {
         let steps_at_once = self.choose(&[0, 3, Self::MOST_STEPS_AT_ONCE]);
-        let node = SingleNode::start(steps_at_once, 1 + self.below(4), self.choose(&[0, 1 << 20]));
+        let node = SingleNode::start(steps_at_once, 1 + self.below(4), self.choose(&[0, 1 << 20]), settings);
         Rc::clone(self.node.insert(Rc::new(RefCell::new(node))))
     }
 

@@ -19,7 +19,6 @@ use super::process::Process;
 use super::reads::Answers;
 use super::{Operation, Options, Scenario};
 use crate::hardware::disk::SimDisk;
-use crate::universe::orrery::NodeDisk;
 
 /// Compares what a store holds when it starts.
 const RECOVERY: &str = "recovery";
@@ -38,7 +37,7 @@ pub const FLUSHES_LOST: &str = "flushes lost to a misdirected write";
 /// evidence.
 const DAMAGED_STARTS: usize = 2;
 
-pub(super) type BuiltIn = AnyStorage<NodeDisk>;
+pub(super) type BuiltIn = AnyStorage;
 type Open<'a, S> = &'a dyn Fn(&Options, SimDisk, Freshness) -> Result<S, Error>;
 
 /// The store under test.

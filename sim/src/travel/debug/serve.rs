@@ -15,7 +15,6 @@ use engine_postgres::{Admission, Connection, Effect, Embedded};
 use scenarios::file::START_MS;
 
 use crate::host::stacks;
-use crate::universe::orrery::NodeDisk;
 
 thread_local! {
     /// What `now()` says on this connection, in milliseconds since 1970.
@@ -44,7 +43,7 @@ pub(super) fn start(port: u16, store: Memory, at_ns: u64) -> io::Result<(u16, Jo
 
 fn talk(mut stream: TcpStream, store: Memory) -> anyhow::Result<()> {
     let options = DatabaseOptions { time: Some(|| TIME.get()), history: u64::MAX / 2, ..DatabaseOptions::default() };
-    let mut session = engine::Database::on(AnyStorage::<NodeDisk>::Memory(store), options)?.session();
+    let mut session = <engine::Database>::on(AnyStorage::Memory(store), options)?.session();
     session.execute("SET default_transaction_read_only = on")?;
     let (mut database, mut connection, mut buffer) = (Embedded::new(session)?, Connection::remote(), [0; 8_192]);
     loop {

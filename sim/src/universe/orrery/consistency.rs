@@ -4,9 +4,8 @@ use checkers::Violation;
 use engine::mvcc::{self, Isolation, Store, Txn, View};
 use engine::sql::functions::Registry;
 use engine::sql::{Failure, Inconsistency, inconsistencies};
-use engine::storage::Storage;
 
-pub fn check<S: Storage>(store: &Store<S>) -> Result<Option<Violation>, mvcc::Error> {
+pub fn check(store: &Store) -> Result<Option<Violation>, mvcc::Error> {
     let mut txn = Txn::new(store.applied(), Isolation::default(), true);
     let describe = |Inconsistency { kind, name, table, reason, .. }: &Inconsistency| {
         format!("{kind} {name:?} of table {table:?}: {reason}")

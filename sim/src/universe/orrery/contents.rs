@@ -3,24 +3,24 @@
 use engine::mvcc::Store;
 use engine::sql::schema::Table;
 use engine::sql::stored_table;
-use engine::storage::{Pair, Storage};
+use engine::storage::Pair;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Returns a line for each pair that a snapshot at `position` sees, in the order of the keys. Rows are decoded, and other
 /// pairs are shown as escaped bytes.
-pub fn lines<S: Storage>(store: &Store<S>, position: u64) -> Result<Vec<String>, engine::mvcc::Error> {
+pub fn lines(store: &Store, position: u64) -> Result<Vec<String>, engine::mvcc::Error> {
     let (pairs, tables) = read(store, position)?;
     Ok(pairs.iter().map(|(key, value)| line(&tables, key, value)).collect())
 }
 
 /// How many rows the tables of this name have at `position`.
-pub fn count_rows<S: Storage>(store: &Store<S>, position: u64, name: &str) -> Result<usize, engine::mvcc::Error> {
+pub fn count_rows(store: &Store, position: u64, name: &str) -> Result<usize, engine::mvcc::Error> {
     let (pairs, mut tables) = read(store, position)?;
     tables.retain(|table| table.name == name);
     Ok(pairs.iter().filter(|(key, value)| row(&tables, key, value).is_some()).count())
 }
 
-fn read<S: Storage>(store: &Store<S>, position: u64) -> Result<(Vec<Pair>, Vec<Table>), engine::mvcc::Error> {
+fn read(store: &Store, position: u64) -> Result<(Vec<Pair>, Vec<Table>), engine::mvcc::Error> {
     let all = (std::ops::Bound::Unbounded, std::ops::Bound::Unbounded);
     let pairs: Vec<Pair> = store.snapshot_scan(all, position)?.collect::<Result<_, _>>()?;
     let tables = pairs.iter().filter_map(|(key, value)| stored_table(key, value)).collect();

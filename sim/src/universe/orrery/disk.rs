@@ -1,54 +1,33 @@
-//! The disk that a node sees: the simulated one with its encryption, or a [`DeferringDisk`] on that, as in the server.
-//!
-//! One type serves both, because each further type of disk would compile the node and its stores again.
+//! A disk that lets the other [threads](sim_core::threads) of an embedded database go on during each sync.
 
-use engine::disk::{DeferringDisk, DeferringFile, Disk, EncryptedFile, Error, File};
-
-use super::encryption::Files;
-use crate::hardware::disk::{SimFile, SimLock};
+use engine::disk::{AnyDisk, AnyFile, Disk, Error, Extent, File, Writing};
 
 #[derive(Clone)]
-pub enum NodeDisk {
-    Direct(Files),
-    Deferring(DeferringDisk<Files>),
+struct Yielding<T>(T);
+
+pub fn yielding(disk: AnyDisk) -> AnyDisk {
+    AnyDisk::new(Yielding(disk))
 }
 
-pub enum NodeFile {
-    Direct(EncryptedFile<SimFile>),
-    Deferring(DeferringFile<EncryptedFile<SimFile>>),
-}
-
-/// Implements methods by calling those of the variant.
+/// Implements methods by calling those of the wrapped value.
 macro_rules! forward {
     ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
-            match self {
-                Self::Direct(inner) => inner.$name($($argument),*),
-                Self::Deferring(inner) => inner.$name($($argument),*),
-            }
+            self.0.$name($($argument),*)
         })*
     };
 }
 
-impl Disk for NodeDisk {
-    type File = NodeFile;
-    type Lock = Option<SimLock>;
+impl Disk for Yielding<AnyDisk> {
+    type File = Yielding<AnyFile>;
+    type Lock = <AnyDisk as Disk>::Lock;
 
-    fn open(&self, path: &str) -> Result<NodeFile, Error> {
-        match self {
-            Self::Direct(disk) => disk.open(path).map(NodeFile::Direct),
-            Self::Deferring(disk) => disk.open(path).map(NodeFile::Deferring),
-        }
-    }
-
-    fn lock(&self, path: &str) -> Result<Self::Lock, Error> {
-        match self {
-            Self::Direct(disk) => disk.lock(path).map(Some),
-            Self::Deferring(disk) => disk.lock(path),
-        }
+    fn open(&self, path: &str) -> Result<Self::File, Error> {
+        self.0.open(path).map(Yielding)
     }
 
     forward! {
+        fn lock(path: &str) -> Result<Self::Lock, Error>;
         fn exists(path: &str) -> Result<bool, Error>;
         fn rename(from: &str, to: &str) -> Result<(), Error>;
         fn remove(path: &str) -> Result<(), Error>;
@@ -57,20 +36,19 @@ impl Disk for NodeDisk {
         fn sync_dir(dir: &str) -> Result<(), Error>;
         fn is_name_synced(path: &str) -> Option<bool>;
         fn free_space() -> Result<Option<u64>, Error>;
+        fn open_file_limit() -> Option<usize>;
         fn salt() -> u32;
         fn can_fall_behind() -> bool;
         fn is_behind() -> bool;
         fn catch_up() -> Result<(), Error>;
+        fn hold_reserve(bytes: u64) -> Result<(), Error>;
     }
 }
 
-impl File for NodeFile {
-    /// Other threads of an embedded database go on during a sync, which does not cover what they write meanwhile.
+impl File for Yielding<AnyFile> {
+    /// The sync does not cover what the other threads write meanwhile.
     fn sync(&self) -> Result<(), Error> {
-        let result = match self {
-            Self::Direct(file) => file.sync(),
-            Self::Deferring(file) => file.sync(),
-        };
+        let result = self.0.sync();
         sim_core::threads::switch();
         result
     }
@@ -83,6 +61,7 @@ impl File for NodeFile {
         fn is_synced() -> Option<bool>;
         fn remains() -> Result<Option<Vec<u8>>, Error>;
         fn read_ahead(offset: u64, len: u64);
+        fn write_behind(extents: Vec<Extent>) -> Result<Writing, Error>;
         fn write_back();
         fn is_writing_back() -> bool;
     }

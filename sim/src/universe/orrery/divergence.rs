@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use engine::mvcc::{self, Store, Stored};
 use engine::sql::stored_table;
-use engine::storage::Storage;
 
 use super::contents::line;
 
@@ -23,7 +22,7 @@ pub(crate) struct Listing {
 }
 
 impl Listing {
-    pub fn of<S: Storage>(store: &Store<S>) -> Result<Self, mvcc::Error> {
+    pub fn of(store: &Store) -> Result<Self, mvcc::Error> {
         Ok(Self { applied: store.applied(), watermark: store.watermark(), values: store.listing()? })
     }
 

@@ -3,10 +3,9 @@
 //! A single server wrote them, so each node starts with the same committed log. The programs of these revisions do not run.
 //! The files are copies of the samples in `cli/tests/stored`, because a package cannot include files of another one.
 
+use engine::disk::AnyDisk;
 use engine::disk::{Disk as _, Error, File as _};
 use scenarios::StorageOptions;
-
-use super::encryption::Files;
 
 /// Higher than the numbers of all transactions in the files.
 pub const LAST_TRANSACTION: u64 = 10_000_000_000_000;
@@ -19,7 +18,7 @@ macro_rules! files {
     };
 }
 
-pub fn copy(storage: &StorageOptions, disk: &Files) -> Result<(), Error> {
+pub fn copy(storage: &StorageOptions, disk: &AnyDisk) -> Result<(), Error> {
     let files: &[(&str, &[u8])] = match storage {
         StorageOptions::Memory | StorageOptions::Lsm { .. } => files!("node-1": "raft/log"),
         StorageOptions::BitCask { .. } => files!("node-1": "raft/log", "store/data"),
@@ -29,7 +28,7 @@ pub fn copy(storage: &StorageOptions, disk: &Files) -> Result<(), Error> {
 }
 
 /// Writes files durably, each with its path and its content.
-pub fn write<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, disk: &Files) -> Result<(), Error> {
+pub fn write<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>, disk: &AnyDisk) -> Result<(), Error> {
     for (path, bytes) in files {
         let (directory, _) = path.split_once('/').expect("each file is in a directory");
         disk.create_dir(directory)?;

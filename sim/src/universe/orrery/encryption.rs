@@ -3,22 +3,19 @@
 //! A rotation meets the faults of the process, and an older image of a disk brings an older key back. So the operator keeps two
 //! keys, and takes turns with them. One of the two must always fit.
 
-use engine::disk::{EncryptedDisk, EncryptionKey, Entropy, Error, ErrorKind, KeyError, rotate_key};
+use engine::disk::{AnyDisk, EncryptedDisk, EncryptionKey, Entropy, Error, ErrorKind, KeyError, rotate_key};
 use rand_core::Rng as _;
 use scenarios::streams::stream;
 
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::chance;
 
-/// The disk as a process sees it.
-pub type Files = EncryptedDisk<SimDisk>;
-
 const ROTATION_PPM: u32 = 300_000;
 
-/// Each process of a disk needs another `seed`.
-pub fn unlock(disk: &SimDisk, is_encrypted: bool, seed: u64) -> Result<Files, Error> {
+/// The disk as a process sees it. Each process of a disk needs another `seed`.
+pub fn unlock(disk: &SimDisk, is_encrypted: bool, seed: u64) -> Result<AnyDisk, Error> {
     if !is_encrypted {
-        return Ok(EncryptedDisk::plain(disk.clone()));
+        return Ok(AnyDisk::local(EncryptedDisk::plain(disk.clone())));
     }
     let random = &mut stream(seed, "encryption", 0);
     let rotates = chance(random, ROTATION_PPM);
@@ -42,5 +39,5 @@ pub fn unlock(disk: &SimDisk, is_encrypted: bool, seed: u64) -> Result<Files, Er
             rotated => rotated?,
         }
     }
-    Ok(files)
+    Ok(AnyDisk::local(files))
 }

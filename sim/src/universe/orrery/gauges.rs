@@ -2,7 +2,7 @@
 //!
 //! Each bound follows from how the engine works.
 
-use engine::disk::{Disk, is_file_of_keyring};
+use engine::disk::is_file_of_keyring;
 use engine::mvcc;
 use engine::node::Node;
 use engine::node::protocol::next_transaction;
@@ -22,7 +22,7 @@ const FILES: u64 = 8;
 const LAST_BATCHES: u64 = 4 << 20;
 
 /// What a node holds for its clients, whatever its options are. `clients` may be connected.
-pub fn of_requests<D: Disk, S: Storage>(node: &Node<D, S>, clients: u64) -> Vec<Gauge> {
+pub fn of_requests(node: &Node, clients: u64) -> Vec<Gauge> {
     let (store, backlog) = (node.machine().store(), node.backlog());
     let gauge = |name, value, bound| Gauge { name, value, bound };
     vec![
@@ -44,7 +44,7 @@ pub fn log_bytes(raft: &Raft, margin: u64) -> Gauge {
     Gauge { name: "log-bytes", value, bound: margin.saturating_add(64).saturating_mul(2) }
 }
 
-pub fn expired_records<D: Disk, S: Storage>(node: &Node<D, S>, retention: u64) -> Result<Gauge, mvcc::Error> {
+pub fn expired_records(node: &Node, retention: u64) -> Result<Gauge, mvcc::Error> {
     // The removal itself takes positions, and so do the garbage collections meanwhile.
     let oldest = next_transaction(0, node.machine().applied().saturating_sub(4 * retention));
     let value = node.machine().records(0, usize::MAX)?.iter().filter(|(_, number)| *number < oldest).count() as u64;
@@ -52,7 +52,7 @@ pub fn expired_records<D: Disk, S: Storage>(node: &Node<D, S>, retention: u64) -
 }
 
 /// The leader moves the watermark once twice the retention has accumulated.
-pub fn uncollected_positions<D: Disk, S: Storage>(node: &Node<D, S>, retention: u64) -> Gauge {
+pub fn uncollected_positions(node: &Node, retention: u64) -> Gauge {
     let store = node.machine().store();
     Gauge { name: "uncollected-positions", value: store.applied() - store.watermark(), bound: 2 * retention }
 }
@@ -133,7 +133,7 @@ mod tests {
     /// Returns whether the file of a store was ever larger than its bound at rest while many values were replaced. The store
     /// compacts by `options`, and is judged by the limits of `percent` and `min_bytes`.
     fn exceeds(options: &StorageOptions, percent: u8, min_bytes: u64) -> bool {
-        let mut store = options.open(MemDisk::new(), "store", Freshness::Kept).unwrap();
+        let mut store = options.open(engine::disk::AnyDisk::local(MemDisk::new()), "store", Freshness::Kept).unwrap();
         (0..600_u32).any(|n| {
             let mut batch = Batch::default();
             batch.set((n * 7 % 50).to_be_bytes().to_vec(), vec![0; n as usize % 40]);

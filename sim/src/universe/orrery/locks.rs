@@ -5,17 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::Violation;
 use checkers::locks::{self, Lock};
-use engine::disk::Disk;
 use engine::locks::Entry;
 use engine::node::Node;
-use engine::storage::Storage;
 
 /// For each session, the sessions that it has waited for.
 #[derive(Default)]
 pub struct Waits(RefCell<BTreeMap<u64, BTreeSet<u64>>>);
 
 impl Waits {
-    pub fn note<D: Disk, S: Storage>(&self, node: &Node<D, S>) {
+    pub fn note(&self, node: &Node) {
         for Entry { owner, blockers, .. } in node.locks().iter().filter(|entry| entry.waited_ms.is_some()) {
             self.0.borrow_mut().entry(owner.session).or_default().extend(blockers.iter().map(|it| it.session));
         }
@@ -27,7 +25,7 @@ impl Waits {
     }
 }
 
-pub fn check<D: Disk, S: Storage>(node: &Node<D, S>) -> Result<(), Violation> {
+pub fn check(node: &Node) -> Result<(), Violation> {
     let entries = node.locks();
     // Only the leader's own gateway releases locks without delay. The others are checked when the cluster is at rest.
     let is_gone = |Entry { owner, .. }: &&Entry| {

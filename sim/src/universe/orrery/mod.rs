@@ -8,7 +8,7 @@ mod client;
 pub(crate) mod consistency;
 mod contents;
 mod decisions;
-mod disk;
+pub(crate) mod disk;
 pub(crate) mod divergence;
 mod earlier;
 pub(crate) mod encryption;
@@ -32,6 +32,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::disk::AnyDisk;
 use engine::sql::ParsedStatements;
 use rand_core::Rng as _;
 use scenarios::file::Application;
@@ -39,12 +40,11 @@ use scenarios::streams::stream;
 use scenarios::{Activity, Scenario, StorageOptions, Target};
 
 use crate::hardware::disk::{Kind, SimDisk};
-use crate::universe::{Death, Universe};
+use crate::universe::Universe;
 pub(crate) use any_client::AnyClient;
 pub(crate) use audit::places;
 use causes::Causes;
 use client::{SimClient, Sort, State};
-pub(crate) use disk::NodeDisk;
 pub(crate) use node::OrreryNode;
 pub use packet::Packet;
 use postgres::Dialer;
@@ -69,7 +69,7 @@ pub struct Orrery {
 }
 
 impl Orrery {
-    fn unlock_new(&self, id: u8, disk: &SimDisk) -> encryption::Files {
+    fn unlock_new(&self, id: u8, disk: &SimDisk) -> AnyDisk {
         let seed = stream(self.scenario.seed, "first key", id.into()).next_u64();
         encryption::unlock(disk, self.scenario.engine.encrypted.contains(&id), seed).expect("a new disk takes a key")
     }
@@ -154,13 +154,6 @@ impl Orrery {
             (Activity::Installation, _) => Some((Kind::Read, SNAPSHOT)),
             _ => None,
         }
-    }
-
-    /// Recovers a node from its disk. Each process of the node gets another `seed`.
-    pub fn open(&self, id: u8, seed: u64, disk: &SimDisk) -> Result<OrreryNode, Death> {
-        let mut opened = OrreryNode::open(&self.scenario, id, seed, disk, &self.causes, &self.lock_waits)?;
-        opened.node.share_statements(Arc::clone(&self.parsed));
-        Ok(opened)
     }
 
     /// Connects a client. `id` is that of the scenario's client; 0 fills the tables, and 9999 reads them at the end.

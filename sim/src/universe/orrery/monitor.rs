@@ -2,11 +2,9 @@
 
 use checkers::Violation;
 use checkers::raft::{HardState, Monitor, Voters};
-use engine::disk::Disk;
 use engine::node::protocol::Message;
 use engine::node::{Decided, Node, Ready, Repair};
 use engine::raft::{Payload, Raft, Role};
-use engine::storage::Storage;
 use scenarios::MessageKind;
 
 use crate::hardware::disk::SimDisk;
@@ -16,7 +14,7 @@ use crate::universe::orrery::{LOG, Packet};
 /// A cluster is founded by one node. The monitor finds all later quorums in the logs.
 const FIRST_QUORUM: usize = 1;
 
-pub fn opened<D: Disk, S: Storage>(monitor: &mut Monitor, node: &Node<D, S>) -> Result<(), Violation> {
+pub fn opened(monitor: &mut Monitor, node: &Node) -> Result<(), Violation> {
     let (id, raft) = (usize::from(node.id()), node.raft());
     let has_lost_log = matches!(node.repaired(), Repair::LogLost(_));
     if has_lost_log {
@@ -54,12 +52,7 @@ pub fn before_sync(monitor: &mut Monitor, raft: &Raft) -> Result<(), Violation> 
     if raft.is_recovering() { Ok(()) } else { monitor.reinstated(id) }
 }
 
-pub fn after_sync<D: Disk, S: Storage>(
-    monitor: &mut Monitor,
-    node: &Node<D, S>,
-    ready: &Ready,
-    disk: &SimDisk,
-) -> Result<(), Violation> {
+pub fn after_sync(monitor: &mut Monitor, node: &Node, ready: &Ready, disk: &SimDisk) -> Result<(), Violation> {
     let (id, raft) = (usize::from(node.id()), node.raft());
     if let Some(state) = ready.hard_state {
         monitor.wrote(id, hard_state(state));

@@ -3,31 +3,32 @@
 //! In each turn, the universe calls [`OrreryNode::step`] for each input that has arrived, and then [`OrreryNode::ready`] until that
 //! returns false. Some turns begin with [`OrreryNode::work`]. Most methods that take `&self` only serve observers.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use checkers::Violation;
 use checkers::raft::{HardState, Voters};
+use engine::disk::AnyDisk;
 use engine::disk::{DeferringDisk, ErrorKind};
-use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready};
+use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready, Retention, Tuning};
 use engine::raft::{self, Entry, Members, Payload, Plan};
 use engine::sql::Locking;
 use engine::sql::types::Dialect;
 use engine::storage;
 use engine_postgres::Response;
 use scenarios::file::MAX_STATEMENT_STEPS;
-use scenarios::{AnyStorage, EngineOptions, FaultKind, Scenario};
+use scenarios::{EngineOptions, FaultKind, Scenario};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::causes::{Causes, Watch};
-use super::disk::NodeDisk;
+use super::causes::Watch;
 use super::divergence::Listing;
-use super::encryption::{self, Files};
+use super::encryption;
 use super::postgres::{Host, Order, client_of};
 use super::running::{self, Running};
 use super::temporary::NodeFiles;
-use super::{Packet, SNAPSHOT, contents, gauges, locks};
+use super::{Orrery, Packet, SNAPSHOT, contents, gauges, locks};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Address;
@@ -44,10 +45,10 @@ const AUTOMATIC_INDEXES: usize = 2;
 const MOST_STEPS_AT_ONCE: u64 = 1_000_000;
 
 pub struct OrreryNode {
-    pub node: node::Node<NodeDisk, AnyStorage<NodeDisk>>,
+    pub node: node::Node,
     pub disk: SimDisk,
     /// The same disk, above its encryption.
-    pub files: Files,
+    pub files: AnyDisk,
     options: EngineOptions,
     /// Whether the cluster starts with fewer members than the universe has nodes.
     pub has_joiners: bool,
@@ -84,64 +85,32 @@ pub struct OrreryNode {
 }
 
 impl OrreryNode {
-    pub fn open(
-        scenario: &Scenario,
-        id: u8,
-        seed: u64,
-        disk: &SimDisk,
-        causes: &Rc<RefCell<Causes>>,
-        lock_waits: &Rc<locks::Waits>,
-    ) -> Result<Self, Death> {
+    /// Recovers a node from its disk. Each process of the node gets another `seed`. `version` is the newest that it supports.
+    pub fn open(orrery: &Orrery, id: u8, seed: u64, version: u8, disk: &SimDisk) -> Result<Self, Death> {
+        let Orrery { scenario, parsed, causes, lock_waits, .. } = orrery;
         let storage = scenario.engine.storage_of(id);
         let layout = scenario.engine.layouts.get(&id).copied().unwrap_or_default().of_process(seed);
         let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
         let files = encryption::unlock(disk, scenario.engine.encrypted.contains(&id), seed);
         let files = files.map_err(|error| death(error.into()))?;
-        let seen = if waits_for_space {
-            NodeDisk::Deferring(DeferringDisk::new(files.clone()))
-        } else {
-            NodeDisk::Direct(files.clone())
-        };
+        let seen = if waits_for_space { AnyDisk::new(DeferringDisk::new(files.clone())) } else { files.clone() };
         let survives_full_disk = waits_for_space && scenario.nodes == 1;
         let has_new_store = Cell::new(false);
-        let open = |freshness| {
+        let mut open = |disk: &AnyDisk, freshness| {
             has_new_store.set(freshness == node::Freshness::Empty);
-            storage.open_with(seen.clone(), "store", freshness, layout)
+            storage.open_with(disk.clone(), "store", freshness, layout)
         };
-        let temporary = NodeFiles::open(scenario, seed, &files).map_err(|error| death(error.into()))?;
-        let mut node = node::Node::open(config(scenario, id), seen.clone(), seed, open)
+        let temporary = NodeFiles::open(scenario, seed, disk, &files).map_err(|error| death(error.into()))?;
+        let mut config = config(scenario, id);
+        config.tuning.compression = layout.compression();
+        config.temporary_files = temporary.as_ref().map(|temporary| temporary.files.clone());
+        (config.version, config.shared_statements) = (version, Some(Arc::clone(parsed)));
+        let mut node = node::Node::open(config.clone(), seen, seed, &mut open)
             .map_err(|error| death(check_space(error, survives_full_disk)))?;
-        node.compress(layout.compression());
-        if scenario.application().is_some() {
-            // Applications rely on that, because PostgreSQL has one node.
-            node.let_sequences_ascend();
-        }
-        if let Some(temporary) = &temporary {
-            node.spill_to(&temporary.files);
-        }
-        if let Some(margin) = scenario.engine.log_margin {
-            node.limit_log(margin);
-        }
-        if let Some(positions) = scenario.engine.outcome_retention {
-            node.expire_outcomes(positions);
-        }
-        if let Some(upkeep) = scenario.engine.upkeep {
-            let mut limits = node::Retention::default();
-            (limits.time_ms, limits.reader_ticks) = (upkeep.history_ms, upkeep.reader_ticks);
-            limits.bytes = upkeep.history_bytes.unwrap_or(u64::MAX);
-            node.follow_readers(limits);
-            if let Some(ticks) = upkeep.analyze_ticks {
-                node.renew_statistics(ticks);
-            }
-            node.cache_results(upkeep.result_cache_bytes.unwrap_or(0) as usize);
-            if let Some(ticks) = upkeep.advisor_ticks {
-                node.build_advised_indexes(AUTOMATIC_INDEXES, ticks);
-            }
-        }
         Ok(Self {
             bases: [node.raft().base_index(); 2],
             has_new_store: has_new_store.get(),
-            watch: Watch::new(causes, &mut node, &config(scenario, id), seed, disk),
+            watch: Watch::new(causes, &mut node, &config, seed, disk),
             node,
             disk: disk.clone(),
             files,
@@ -197,21 +166,21 @@ fn config(scenario: &Scenario, id: u8) -> Config {
     let peers: BTreeSet<u8> = (1..=scenario.nodes).filter(|&peer| peer != id).filter(is_known).collect();
     let usual = if scenario.application().is_some() {
         // A statement takes real time here, so one that never ends needs a limit.
-        let mut of_server = engine_postgres::gateway_options();
+        let mut of_server = GatewayOptions::default();
         (of_server.statements.settings.steps, of_server.most.steps) = (MAX_STATEMENT_STEPS, MAX_STATEMENT_STEPS);
         of_server
     } else if scenario.protocol().is_some() {
-        engine_postgres::gateway_options()
+        GatewayOptions::default()
     } else {
         GatewayOptions {
             locking: if options.locks { Locking::On } else { Locking::Off },
             dialect: if scenario.has_postgres_dialect() { Dialect::Postgres } else { Dialect::Orrery },
-            steps_at_once: GatewayOptions::default().steps_at_once.min(MOST_STEPS_AT_ONCE),
-            ..GatewayOptions::default()
+            steps_at_once: GatewayOptions::native().steps_at_once.min(MOST_STEPS_AT_ONCE),
+            ..GatewayOptions::native()
         }
     };
+    let upkeep = options.upkeep;
     Config {
-        id,
         peers,
         raft: raft::Options {
             election_ticks: options.election_ticks,
@@ -227,12 +196,30 @@ fn config(scenario: &Scenario, id: u8) -> Config {
             // A client that has been silent for twice its timeout has gone to another gateway.
             idle_lock_ticks: u64::from(scenario.client_timeout_ms.div_ceil(options.tick_ms)) * 2,
             // Unlike the server, a simulated node can miss that a client has left.
-            idle_ticks: GatewayOptions::default().idle_ticks,
+            idle_ticks: GatewayOptions::native().idle_ticks,
             ..usual
         },
         flush_every: u64::from(options.flush_every),
         retention: options.retention,
+        history: upkeep.map(|upkeep| Retention {
+            time_ms: upkeep.history_ms,
+            reader_ticks: upkeep.reader_ticks,
+            bytes: upkeep.history_bytes.unwrap_or(u64::MAX),
+            ..Retention::default()
+        }),
         buggify: scenario.buggify,
+        // Applications rely on that, because PostgreSQL has one node.
+        has_ascending_sequences: scenario.application().is_some(),
+        tuning: Tuning {
+            log_margin: options.log_margin,
+            outcome_retention: options.outcome_retention,
+            analyze_ticks: upkeep.and_then(|upkeep| upkeep.analyze_ticks),
+            result_cache_bytes: upkeep.and_then(|upkeep| upkeep.result_cache_bytes).unwrap_or(0) as usize,
+            automatic_indexes: upkeep.and_then(|upkeep| upkeep.advisor_ticks).map_or(0, |_| AUTOMATIC_INDEXES),
+            advisor_ticks: upkeep.and_then(|upkeep| upkeep.advisor_ticks).unwrap_or(0),
+            ..Tuning::passive()
+        },
+        ..Config::new(id)
     }
 }
 
@@ -425,12 +412,6 @@ impl OrreryNode {
     /// Stops the faults that the node injects by itself. It is called in each turn after the end of the faults.
     pub fn end_faults(&mut self) {
         self.node.end_faults();
-    }
-
-    /// Makes this process one of the next version.
-    pub fn support_next_version(&mut self) {
-        self.node.support_next_version();
-        self.watch.supports_next_version();
     }
 
     /// Whether the cluster has the next version.

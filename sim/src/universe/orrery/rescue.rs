@@ -3,9 +3,9 @@
 use std::ops::Bound::Unbounded;
 
 use checkers::Violation;
-use engine::disk::MemDisk;
+use engine::disk::{AnyDisk, MemDisk};
 use engine::node::{self, Rescued};
-use engine::storage::{Batch, Memory, Storage};
+use engine::storage::{AnyStorage, Batch, Storage};
 
 use super::node::OrreryNode;
 
@@ -13,7 +13,7 @@ use super::node::OrreryNode;
 /// store and must apply the whole log. Otherwise it gets a copy of the store.
 pub fn check(OrreryNode { node, disk, files, .. }: &OrreryNode) -> Option<Violation> {
     let rescue = || -> Result<Rescued, node::Error> {
-        let (mut copy, mut pairs) = (Memory::new(), Batch::default());
+        let (mut copy, mut pairs) = (AnyStorage::in_memory(), Batch::default());
         if node.raft().base_index() > 0 {
             for pair in node.machine().store().storage().scan((Unbounded, Unbounded)) {
                 let (key, value) = pair?;
@@ -21,7 +21,7 @@ pub fn check(OrreryNode { node, disk, files, .. }: &OrreryNode) -> Option<Violat
             }
             copy.apply(pairs)?;
         }
-        node::rescue(files, &MemDisk::new(), copy, |_| 0)
+        node::rescue(files, &AnyDisk::local(MemDisk::new()), copy, |_| 0)
     };
     let (applied, last) = (node.machine().applied(), node.raft().last_index());
     let message = match disk.unseen(rescue) {

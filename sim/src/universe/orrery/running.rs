@@ -10,9 +10,8 @@ use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
 use engine::sql::executor::Spill;
-use scenarios::{AnyStorage, FaultKind, Scenario, WorkloadKind};
+use scenarios::{FaultKind, Scenario, WorkloadKind};
 
-use super::disk::NodeDisk;
 use super::postgres::Parts;
 use super::temporary::JobFiles;
 use super::workers::Interleaved;
@@ -81,7 +80,7 @@ enum Stall {
 impl Running {
     pub fn start(
         (job, files, parts): (Job, Option<JobFiles>, Option<Parts>),
-        replica: Replica<AnyStorage<NodeDisk>>,
+        replica: Replica,
         stack_bytes: usize,
         now_ns: u64,
         longest_ns: u64,

@@ -6,12 +6,12 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use engine::disk::AnyDisk;
 use engine::disk::{Disk, Error, ErrorKind};
 use engine::node::TemporaryFiles;
 use engine::sql::executor::{Spill, SpillFile};
 use scenarios::Scenario;
 
-use super::encryption::Files;
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::{Dice, below};
 
@@ -24,7 +24,7 @@ const VICTIMS: u64 = 4;
 const BLOCKS: u64 = 6;
 
 pub(super) struct NodeFiles {
-    pub files: TemporaryFiles<Files>,
+    pub files: TemporaryFiles,
     disk: SimDisk,
     /// Decides about damage; `None` if the disk has none.
     dice: Option<Dice>,
@@ -32,7 +32,7 @@ pub(super) struct NodeFiles {
 
 /// The files of one job.
 pub(super) struct JobFiles {
-    files: TemporaryFiles<Files>,
+    files: TemporaryFiles,
     watch: Rc<Watch>,
 }
 
@@ -53,11 +53,10 @@ enum Damage {
 }
 
 impl NodeFiles {
-    pub fn open(scenario: &Scenario, seed: u64, files: &Files) -> Result<Option<Self>, Error> {
+    pub fn open(scenario: &Scenario, seed: u64, disk: &SimDisk, files: &AnyDisk) -> Result<Option<Self>, Error> {
         if !scenario.knobs.contains_key(KNOB) {
             return Ok(None);
         }
-        let disk = files.inner();
         let open = || TemporaryFiles::open(files.clone());
         // Until a job spills, the node uses its disk exactly as without the knob. So the same faults hit it.
         let files = if disk.unseen(|| disk.exists(DIR))? { open()? } else { disk.unseen(open)? };

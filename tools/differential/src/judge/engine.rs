@@ -37,7 +37,7 @@ pub struct How {
 pub const USUAL: How = How { optimize: true, memory: None, twice: false };
 
 pub struct Engine {
-    store: Latch<Store<Memory>>,
+    store: Latch<Store>,
     functions: Registry,
     /// The number of transactions so far.
     number: u64,
@@ -70,7 +70,7 @@ impl Engine {
         inputs.caches.results.resize(RESULT_CACHE_BYTES);
         let caching = Variables::default().with_inputs(Arc::new(inputs));
         Ok(Self {
-            store: Latch::new(Store::new(Memory::new())?),
+            store: Latch::new(Store::new(engine::storage::AnyStorage::in_memory())?),
             functions: Registry::default(),
             number: 0,
             state,

@@ -29,9 +29,8 @@ use crate::hardware::draw::Dice;
 use crate::host::stacks;
 use crate::run::verdict::Verdict;
 use crate::systems::alone::Engine;
-use crate::universe::orrery::NodeDisk;
 
-pub(super) type Store = AnyStorage<NodeDisk>;
+pub(super) type Store = AnyStorage;
 pub(super) type Database = engine::Database<Store>;
 
 /// If no operation ends for this long, the threads hang.

@@ -112,7 +112,7 @@ struct Dialogue<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    scene.start_node().borrow_mut().offer_settings(Arc::new(Server::default()));
+    scene.start_node_with(Some(Arc::new(Server::default())));
     let mut operator = scene.connect(&[("default_transaction_read_only", "off"), ("max_steps", "0")])?;
     operator.set_up("CREATE USER ann")?;
     let user = scene.connect(&[("user", "ann")])?;

@@ -3,7 +3,6 @@
 
 use engine::Database;
 use engine::database::DatabaseOptions;
-use engine::storage::Memory;
 
 use super::direct::Knobs;
 use crate::hardware::draw::chance;
@@ -21,7 +20,7 @@ pub fn move_keeping_checks(scene: &mut Scene) -> bool {
         return false;
     }
     let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
-    scene.database = Database::on_any(Store::Memory(Memory::new()), options).expect("memory has no faults");
+    scene.database = Database::on_any(Store::in_memory(), options).expect("memory has no faults");
     if chance(&mut scene.cuts, 400_000) {
         scene.database.cache_results(1 << 16);
     }

@@ -11,7 +11,6 @@ use engine::database::{DatabaseOptions, Session};
 use engine::mvcc::{Time, Version};
 use engine::sql::types::Value;
 use engine::sql::{AsOf, Failure, SqlState};
-use engine::storage::Memory;
 
 use super::direct::{compare, require};
 use crate::systems::sessions::said::Wrong;
@@ -49,7 +48,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     NOW.set(START);
     let history = scene.choose(&[1, 4, 1_000]);
     let options = DatabaseOptions { history, time: Some(|| NOW.get()), ..DatabaseOptions::default() };
-    scene.database = Database::on_any(Store::Memory(Memory::new()), options).expect("memory has no faults");
+    scene.database = Database::on_any(Store::in_memory(), options).expect("memory has no faults");
     if scene.one_in(2) {
         scene.database.cache_results(1 << 16);
     }

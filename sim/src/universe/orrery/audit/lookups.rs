@@ -30,13 +30,13 @@ pub fn misencoded(table: &Table, rows: &[Row]) -> Option<String> {
 mod tests {
     use engine::mvcc::{Isolation, Store, Txn, View};
     use engine::sql::{self, stored_table};
-    use engine::storage::Memory;
+    use engine::storage::AnyStorage;
 
     use super::*;
 
     #[test]
     fn a_lookup_searches_for_the_key_of_the_entry() {
-        let store = Store::new(Memory::new()).unwrap();
+        let store = Store::new(AnyStorage::in_memory()).unwrap();
         let mut txn = Txn::new(0, Isolation::Snapshot, false);
         for sql in ["CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER)", "CREATE INDEX by_v ON t (v DESC)"] {
             sql::execute(&sql::parse(sql).unwrap(), &[], &mut View::new(&store, &mut txn)).unwrap();

@@ -8,7 +8,6 @@ use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::sql::schema::{Row, row};
 use engine::sql::types::Value;
 use engine::sql::{self, Kind, Options, Output, Statement};
-use engine::storage::Storage;
 
 use super::{Mistake, Replica, places};
 
@@ -41,13 +40,7 @@ impl Queries {
     }
 
     /// A node has answered a client. `store` is the node's, and `name` is the name of the transaction.
-    pub fn replies<S: Storage>(
-        &mut self,
-        store: &Store<S>,
-        replica: &Replica,
-        reply: &Reply,
-        name: &str,
-    ) -> Option<Mistake> {
+    pub fn replies(&mut self, store: &Store, replica: &Replica, reply: &Reply, name: &str) -> Option<Mistake> {
         let Reply { client, request, body } = reply;
         let Query { transaction, sql, params } = self.asked.remove(&(*client, *request))?;
         let ReplyBody::Executed { output, snapshot, .. } = body else { return None };
@@ -126,13 +119,13 @@ fn told(rows: &[Row]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use engine::storage::Memory;
+    use engine::storage::AnyStorage;
 
     use super::*;
 
     #[test]
     fn a_query_is_compared_with_a_full_scan() {
-        let mut store = Store::new(Memory::new()).unwrap();
+        let mut store = Store::new(AnyStorage::in_memory()).unwrap();
         for (version, sql) in (1..).zip(["CREATE TABLE t (id INTEGER PRIMARY KEY)", "INSERT INTO t VALUES (1), (2)"]) {
             let mut txn = Txn::new(version - 1, Isolation::Snapshot, false);
             sql::execute(&sql::parse(sql).unwrap(), &[], &mut View::new(&store, &mut txn)).unwrap();

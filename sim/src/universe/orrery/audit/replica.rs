@@ -7,7 +7,7 @@ use std::ops::Bound;
 use engine::mvcc::{Commit, Store, space};
 use engine::node::{Abort, Command, Decided};
 use engine::raft::{Entry, Index, Term};
-use engine::storage::{Memory, Storage};
+use engine::storage::AnyStorage;
 
 use super::collection::is_collected_at;
 use super::tables::Tables;
@@ -140,8 +140,9 @@ impl Replica {
     }
 
     /// A store with the right state at one position, also if the nodes have collected it.
-    pub fn state_at(&self, at: Index) -> Option<Store<Memory>> {
-        let mut store = Store::new(Memory::new()).ok().filter(|_| (1..=self.outcomes.len() as Index).contains(&at))?;
+    pub fn state_at(&self, at: Index) -> Option<Store> {
+        let mut store =
+            Store::new(AnyStorage::in_memory()).ok().filter(|_| (1..=self.outcomes.len() as Index).contains(&at))?;
         let newest = |(key, versions): (&Vec<u8>, &Vec<Version>)| {
             versions.iter().rfind(|(version, _)| *version <= at).map(|(_, value)| (key.clone(), value.clone()))
         };
@@ -170,14 +171,14 @@ impl Replica {
     }
 
     /// Compares what a store has made of the commit at `index` with what it should hold.
-    pub fn check_commit<S: Storage>(&self, store: &Store<S>, index: Index) -> Option<Mistake> {
+    pub fn check_commit(&self, store: &Store, index: Index) -> Option<Mistake> {
         let keys = || self.written.get(&index).into_iter().flatten();
         let stored = self.check(store, keys(), index).map(|text| Mistake::new(places::COMMIT_BATCH, text));
         stored.or_else(|| keys().find_map(|key| self.check_scans(store, key, index)))
     }
 
     /// Checks that scans in both directions find the value of a key since the commit at `index`, and the value before.
-    fn check_scans<S: Storage>(&self, store: &Store<S>, key: &[u8], index: Index) -> Option<Mistake> {
+    fn check_scans(&self, store: &Store, key: &[u8], index: Index) -> Option<Mistake> {
         let range = (Bound::Included(key.to_vec()), Bound::Included(key.to_vec()));
         let positions = [index, index - 1].into_iter().filter(|at| (store.watermark()..=store.applied()).contains(at));
         let wrong = |(at, reverse): &(Index, bool)| {
@@ -200,12 +201,12 @@ impl Replica {
 
     /// Checks that a store has the right value of every key at a position that it can read. `place` is the function
     /// that has just changed the store.
-    pub fn check_all<S: Storage>(&self, store: &Store<S>, at: Index, place: Place) -> Option<Mistake> {
+    pub fn check_all(&self, store: &Store, at: Index, place: Place) -> Option<Mistake> {
         self.check(store, self.versions.keys(), at).map(|text| Mistake::new(place, text))
     }
 
     /// Checks that the collection of old versions by the entry at `index` has left what snapshots can still see.
-    pub fn check_collection<S: Storage>(&self, store: &Store<S>, index: Index) -> Option<Mistake> {
+    pub fn check_collection(&self, store: &Store, index: Index) -> Option<Mistake> {
         let watermark = store.watermark();
         let text = self.check(store, self.versions.keys(), watermark)?;
         let (how, place) = if is_collected_at(&self.versions, store, index) {
@@ -227,12 +228,7 @@ impl Replica {
         versions.any(|(version, _)| (written..=at).contains(version))
     }
 
-    fn check<'a, S: Storage>(
-        &self,
-        store: &Store<S>,
-        mut keys: impl Iterator<Item = &'a Vec<u8>>,
-        at: Index,
-    ) -> Option<String> {
+    fn check<'a>(&self, store: &Store, mut keys: impl Iterator<Item = &'a Vec<u8>>, at: Index) -> Option<String> {
         if !(store.watermark()..=store.applied()).contains(&at) || at > self.outcomes.len() as Index {
             return None;
         }
@@ -331,7 +327,7 @@ fn told(name: &str, fate: &Fate) -> String {
 mod tests {
     use engine::raft::Payload;
     use engine::sql::Output;
-    use engine::storage::Memory;
+    use engine::storage::AnyStorage;
 
     use super::*;
     use crate::universe::orrery::caption::{entries, plain};
@@ -412,7 +408,7 @@ mod tests {
     #[test]
     fn a_store_is_compared_with_the_log() {
         let mut replica = Replica::default();
-        let mut store = Store::new(Memory::new()).unwrap();
+        let mut store = Store::new(AnyStorage::in_memory()).unwrap();
         for index in 1..=3 {
             let key = if index == 2 { "b" } else { "a" };
             let (client, fate) = (index, Ok(index));
@@ -422,7 +418,7 @@ mod tests {
         }
         assert_eq!(replica.check_all(&store, 2, places::IS_GARBAGE), None);
         // This store has lost the writes of entry 2.
-        let mut store = Store::new(Memory::new()).unwrap();
+        let mut store = Store::new(AnyStorage::in_memory()).unwrap();
         store.commit(1, [(b"a".to_vec(), Some(1_u64.to_be_bytes().to_vec()))], []).unwrap();
         store.commit(2, [], []).unwrap();
         let Mistake { text, place } = replica.check_commit(&store, 2).unwrap();

@@ -190,13 +190,13 @@ fn told(row: &Row) -> String {
 mod tests {
     use engine::mvcc::{Isolation, Store, Txn, View};
     use engine::sql;
-    use engine::storage::Memory;
+    use engine::storage::AnyStorage;
 
     use super::*;
 
     #[test]
     fn indexes_and_foreign_keys_are_compared_with_the_rows() {
-        let mut store = Store::new(Memory::new()).unwrap();
+        let mut store = Store::new(AnyStorage::in_memory()).unwrap();
         let mut tables = Tables::default();
         let mut last = Vec::new();
         for (version, sql) in (1..).zip([

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use engine::encoding::keycode::prefix_range;
 use engine::mvcc::{Commit, Isolation, Read, Store, Transaction as _, Txn, View};
 use engine::raft::Index;
-use engine::storage::Memory;
+use engine::storage::AnyStorage;
 
 use super::replica::Version;
 use super::tables::{Problem, Tables};
@@ -52,8 +52,8 @@ fn who_reads(one_key: bool) -> Place {
 }
 
 /// Whether a commit lists the read of a transaction that does nothing else.
-fn lists(read: impl FnOnce(&View<'_, Memory>)) -> bool {
-    let Ok(store) = Store::new(Memory::new()) else { return true };
+fn lists(read: impl FnOnce(&View<'_, AnyStorage>)) -> bool {
+    let Ok(store) = Store::new(AnyStorage::in_memory()) else { return true };
     let mut txn = Txn::new(0, Isolation::Snapshot, false);
     read(&View::new(&store, &mut txn));
     let commit = txn.into_commit();
@@ -68,10 +68,10 @@ mod tests {
 
     #[test]
     fn a_lacking_read_is_told_from_a_wrong_check() {
-        let mut store = Store::new(Memory::new()).unwrap();
+        let mut store = Store::new(AnyStorage::in_memory()).unwrap();
         let mut versions: BTreeMap<Vec<u8>, Vec<Version>> = BTreeMap::new();
         let mut tables = Tables::default();
-        let run = |store: &Store<Memory>, snapshot, sql: &str| {
+        let run = |store: &Store, snapshot, sql: &str| {
             let mut txn = Txn::new(snapshot, Isolation::Snapshot, false);
             sql::execute(&sql::parse(sql).unwrap(), &[], &mut View::new(store, &mut txn)).unwrap();
             txn.into_commit()

@@ -31,19 +31,16 @@ use std::sync::Arc;
 use checkers::{OperationRef, Violation};
 use engine::node::journal::Event;
 use engine::node::protocol::{ClientId, Reply};
-use engine::node::{Config, Ready};
+use engine::node::{Config, Node, Ready};
 use engine::raft::NodeId;
 use engine::sql::ParsedStatements;
-use scenarios::{AnyStorage, Scenario};
+use scenarios::Scenario;
 
-use super::disk::NodeDisk;
 use crate::hardware::disk::SimDisk;
 use crate::universe::now_ns;
 use gateway::Gateway;
 use history::History;
 use table::{LockRecord, Table};
-
-type Node = engine::node::Node<NodeDisk, AnyStorage<NodeDisk>>;
 
 /// A node, and the seed of one of its processes. A killed process can be dropped after the next one has begun.
 type Life = (NodeId, u64);
@@ -118,6 +115,9 @@ impl Watch {
         let gateway = Gateway::new(config.gateway.clone(), disk.clone());
         let Causes { cluster, processes } = &mut *causes.borrow_mut();
         cluster.history.begin_after(node.raft().last_index(), cluster.scenario.application().is_some());
+        if config.version == engine::node::NEXT_VERSION {
+            cluster.history.upgraded.insert(config.id);
+        }
         let life = (config.id, seed);
         processes.insert(life, Process { gateway, table: Table::new(0, config.gateway.resend_ticks) });
         Self { causes: Rc::clone(causes), life, events, judged: 0, has_news: false, found: None }
@@ -143,10 +143,6 @@ impl Watch {
             let waits = self.causes.borrow_mut().process(self.life).1.gateway.check_waits(node);
             self.note(waits);
         }
-    }
-
-    pub fn supports_next_version(&self) {
-        self.causes.borrow_mut().cluster.history.upgraded.insert(self.life.0);
     }
 
     /// The sessions, each with its statement that has no answer yet.

@@ -43,7 +43,7 @@ use crate::hardware::draw::{Dice, Draw as _};
 use crate::systems::sessions::client::{Client, bind, execute, parse, query};
 use crate::systems::sessions::said::Wrong;
 use crate::systems::sessions::scene::{Scene, Store};
-use crate::universe::orrery::{NodeDisk, encryption};
+use crate::universe::orrery::encryption;
 use scenarios::knobs;
 use scenarios::streams::stream;
 
@@ -129,7 +129,7 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
 fn plain_database(result_cache_bytes: usize) -> Database<Store> {
     let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
     let files = encryption::unlock(&disk, false, 0).expect("the disk has no faults");
-    let store = Store::open(NodeDisk::Direct(files), "data", Engine::BitCask).expect("so a store opens");
+    let store = Store::open(files, "data", Engine::BitCask).expect("so a store opens");
     let database = Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
     database.cache_results(result_cache_bytes);
     database

@@ -20,7 +20,7 @@ mod twin;
 use engine::Database;
 use engine::database::DatabaseOptions;
 use engine::sql::SqlState;
-use engine::storage::{AnyStorage, Memory};
+use engine::storage::AnyStorage;
 
 use self::change::{Change, DUPLICATES, Outcome};
 use self::generator::{Action, Generator};
@@ -166,7 +166,7 @@ fn create_owner(client: &mut Client) -> Result<(), Wrong> {
 
 fn empty_database() -> Database<Store> {
     let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
-    Database::on_any(AnyStorage::Memory(Memory::new()), options).expect("memory does not fail")
+    Database::on_any(AnyStorage::in_memory(), options).expect("memory does not fail")
 }
 
 fn ask(client: &mut Client, sql: &str) -> Answer {

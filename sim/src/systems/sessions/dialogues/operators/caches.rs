@@ -9,7 +9,6 @@ use engine::Database;
 use engine::database::Session;
 use engine::sql::types::Value;
 use engine::sql::{Failure, Output, Prepared, SqlState};
-use engine::storage::Memory;
 
 use super::PLAIN_KNOBS;
 use super::databases::unexpected;
@@ -31,8 +30,8 @@ type Outcome = Result<Vec<String>, SqlState>;
 /// A session in each database.
 struct Twins {
     name: &'static str,
-    subject: Session<Memory>,
-    reference: Session<Memory>,
+    subject: Session,
+    reference: Session,
 }
 
 /// Each step has new databases.
@@ -42,7 +41,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 }
 
 fn step(scene: &mut Scene) -> Result<(), Wrong> {
-    let [subject, reference] = [(); 2].map(|()| Database::in_memory());
+    let [subject, reference] = [(); 2].map(|()| Database::transient());
     subject.cache_results(scene.choose(&[0, 3000, 1 << 20, 1 << 20]));
     let mut sessions =
         ["writer", "reader"].map(|name| Twins { name, subject: subject.session(), reference: reference.session() });

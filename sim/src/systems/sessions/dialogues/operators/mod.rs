@@ -17,7 +17,8 @@ mod tables;
 use engine::Database;
 use engine::database::DatabaseOptions;
 use engine::disk::MemDisk;
-use engine::storage::{BitCask, Memory};
+use engine::storage::AnyStorage;
+use engine::storage::BitCask;
 
 use self::databases::{Answer, Side};
 use self::grammar::{Grammar, Pair};
@@ -111,7 +112,7 @@ struct Comparison<'s> {
     scene: &'s mut Scene,
     grammar: Grammar,
     subject: Side<BitCask<MemDisk>>,
-    reference: Side<Memory>,
+    reference: Side<AnyStorage>,
 }
 
 /// Each step has new databases.
@@ -128,7 +129,7 @@ impl<'s> Comparison<'s> {
             scene,
             grammar: Grammar::default(),
             subject: Side::of(&subject),
-            reference: Side::of(&Database::in_memory()),
+            reference: Side::of(&Database::transient()),
         }
     }
 

@@ -14,7 +14,8 @@ mod transaction;
 use std::fmt::Debug;
 
 use engine::mvcc::{Error, Snapshot, Store, Version};
-use engine::storage::{KeyRange, Memory};
+use engine::storage::AnyStorage;
+use engine::storage::KeyRange;
 use engine_base::latch::Latch;
 
 use self::keys::{TABLES, Values};
@@ -89,7 +90,7 @@ type Checked<T = ()> = Result<T, Stop>;
 
 struct Round<'r> {
     scene: &'r mut Scene,
-    store: &'r Latch<Store<Memory>>,
+    store: &'r Latch<Store>,
     history: History,
     calls: Swarm<Call>,
     /// How many tables the transactions use.
@@ -116,7 +117,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 
 fn play_round(scene: &mut Scene) -> Checked {
     let _knobs = Knobs::draw(scene, &KNOBS);
-    let store = Latch::new(Store::new(Memory::new())?);
+    let store = Latch::new(Store::new(AnyStorage::in_memory())?);
     let turns = Swarm::draw(&mut scene.dice, &FIXED, &VARIED);
     let (transactions, first_writes) = (1 + scene.below(3), scene.below(30));
     let mut round = Round {

@@ -4,7 +4,8 @@ use std::ops::Bound;
 
 use engine::encoding::keycode::prefix_range;
 use engine::mvcc::{Error, Store, Time, Version, space};
-use engine::storage::{Memory, Pair, Storage as _};
+use engine::storage::AnyStorage;
+use engine::storage::{Pair, Storage as _};
 
 use super::keys::{self, ALTERED, KEYS, KeySet, OBJECT, TABLES};
 use super::model::{Commit, Write};
@@ -71,7 +72,8 @@ impl Round<'_> {
     pub fn restart(&self) -> Checked {
         self.record("the store restarts".into());
         let mut store = self.store.write();
-        *store = Store::new(store.storage().clone())?;
+        let AnyStorage::Memory(memory) = store.storage() else { unreachable!("the store is in memory") };
+        *store = Store::new(AnyStorage::Memory(memory.clone()))?;
         Ok(())
     }
 
@@ -89,7 +91,7 @@ impl Round<'_> {
     pub fn copy(&mut self) -> Checked {
         let digest = self.store.read().digest()?;
         let mut export = self.store.read().export()?;
-        let mut copy = Store::new(Memory::new())?;
+        let mut copy = Store::new(AnyStorage::in_memory())?;
         loop {
             let (part, is_last) = self.store.read().export_part(&mut export, 1 + self.scene.below(1_000))?;
             copy.import_part(part)?;

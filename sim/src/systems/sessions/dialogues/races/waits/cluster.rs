@@ -4,13 +4,13 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use engine::disk::MemDisk;
+use engine::disk::{AnyDisk, MemDisk};
 use engine::mvcc::Version;
 use engine::node::protocol::{ClientId, Message, Reply};
 use engine::node::{self, Config, Decided, GatewayOptions, Input, Job, Node, Outcome, Ready, Retention};
 use engine::raft::{self, NodeId, Term};
 use engine::sql::Output;
-use engine::storage::Memory;
+use engine::storage::AnyStorage;
 
 use crate::hardware::draw::chance;
 use crate::systems::sessions::scene::Scene;
@@ -48,7 +48,7 @@ pub enum Event {
 }
 
 pub struct Cluster {
-    pub nodes: Vec<Node<MemDisk, Memory>>,
+    pub nodes: Vec<Node>,
     pub hold: Option<(NodeId, Traffic)>,
     pub events: VecDeque<Event>,
     pub ticks: u64,
@@ -66,14 +66,18 @@ impl Cluster {
         let open = |id| {
             let peers: BTreeSet<NodeId> = (1..=size).filter(|&peer| peer != id).collect();
             let raft = raft::Options { heartbeat_ticks: 5, ..raft::Options::default() };
-            let config =
-                Config { id, peers, raft, gateway: gateway.clone(), flush_every: 1_000, retention, buggify: 0 };
-            let disk = MemDisk::new();
+            let config = Config {
+                peers,
+                raft,
+                gateway: gateway.clone(),
+                retention,
+                history: (follows_readers && retention.is_some()).then(Retention::default),
+                tuning: node::Tuning::passive(),
+                ..Config::new(id)
+            };
+            let (disk, seed) = (AnyDisk::local(MemDisk::new()), scene.below(1 << 30) as u64);
             node::format(&disk).expect(HEALTHY);
-            let mut node = Node::open(config, disk, scene.below(1 << 30) as u64, |_| Ok(Memory::new())).expect(HEALTHY);
-            if follows_readers && retention.is_some() {
-                node.follow_readers(Retention::default());
-            }
+            let mut node = Node::open(config, disk, seed, &mut |_, _| Ok(AnyStorage::in_memory())).expect(HEALTHY);
             if scene.one_in(2) {
                 node.economize_reads();
             }
@@ -83,11 +87,11 @@ impl Cluster {
         Self { nodes: (1..=size).map(open).collect(), hold, events, ticks, under_way, held, applied, ready }
     }
 
-    pub fn node(&self, id: NodeId) -> &Node<MemDisk, Memory> {
+    pub fn node(&self, id: NodeId) -> &Node {
         &self.nodes[usize::from(id) - 1]
     }
 
-    pub fn node_mut(&mut self, id: NodeId) -> &mut Node<MemDisk, Memory> {
+    pub fn node_mut(&mut self, id: NodeId) -> &mut Node {
         &mut self.nodes[usize::from(id) - 1]
     }
 

@@ -107,7 +107,7 @@ fn play_round(scene: &mut Scene, play: Play) -> Result<(), Wrong> {
     let may_escalate = play != Play::Loads && scene.one_in(5);
     let _knobs = Knobs::draw(scene, &KNOBS);
     let _escalation = Knobs::draw(scene, &[("locks.large_statement", &[if may_escalate { 0 } else { 1_000 }])]);
-    let usual = GatewayOptions::default();
+    let usual = GatewayOptions::native();
     let mut gateway = GatewayOptions {
         resend_ticks: RESEND_TICKS,
         idle_ticks: u64::MAX,
