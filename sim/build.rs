@@ -32,11 +32,6 @@ fn main() {
             "cargo::error=set RUSTFLAGS=\"--cfg madsim\", or add that flag to your RUSTFLAGS: the simulator needs it"
         );
     }
-    // Code without optimisation needs much larger stacks.
-    println!("cargo::rustc-check-cfg=cfg(unoptimised)");
-    if std::env::var_os("OPT_LEVEL").is_some_and(|level| level == "0") {
-        println!("cargo::rustc-cfg=unoptimised");
-    }
     println!("cargo::rustc-env=ORRERY_REVISION={}", revision().as_deref().unwrap_or("unknown"));
 }
 

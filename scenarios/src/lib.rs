@@ -16,14 +16,11 @@ mod fate;
 mod faults;
 pub mod file;
 mod judge;
-pub mod knobs;
-mod layout;
 mod overrides;
 mod protocol;
 mod recorder;
 mod scenario;
 mod shown;
-mod storage;
 mod summary;
 mod validate;
 mod workloads;
@@ -31,22 +28,20 @@ mod workloads;
 pub use ballast::Ballast;
 pub use client::{Answer, BEGINNING_MS, Client, Executed, Failure, Rows};
 pub use draw::{MAINTENANCE, Overrides, expand, regions};
-pub use engine::storage::AnyStorage;
 pub use fate::{DiskFate, End, Fate, MessageFate, MessageKind};
 pub use faults::{
     Activity, Aim, Damage, FAULT_RECORD, FAULTS_HEADER, Fault, FaultChoice, FaultClass, FaultKind, Later, Partition,
     Side, Target, When, World,
 };
 pub use judge::{CheckResult, Verdict, judge};
-pub use layout::Layout;
 pub use protocol::{Protocol, ProtocolKind, Style};
 pub use recorder::{FailedStatement, Observation, Recorder, Stats, Told};
 pub use scenario::{
-    ClientProgram, Clock, DiskOptions, EngineOptions, FaultsMode, Latency, Mode, NetworkOptions, Scenario, Step, Upkeep,
+    ClientProgram, Clock, DiskOptions, EngineOptions, Latency, Mode, NetworkOptions, Scenario, Step, Upkeep,
 };
 pub use sim_hardware::streams;
-pub use storage::{Replacement, StorageOptions};
-pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STATEMENTS, MAX_STEPS};
+pub use sim_harness::{FaultsMode, Layout, MAX_STEPS, Replacement, StorageOptions, knobs};
+pub use validate::{Error, MAX_CLIENTS, MAX_NODES, MAX_STATEMENTS};
 pub use workloads::{
     FinalRead, Guard, Isolation, MicroOperation, NextStep, Number, OnDelete, Operation, RowOperation, SchemaChange,
     Setup, SetupError, Start, Way, Workload, WorkloadKind, real, run_client, run_final, run_oldest, run_paced_client,

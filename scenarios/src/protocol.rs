@@ -8,9 +8,10 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::FaultsMode;
 use crate::draw::Record;
 use crate::faults::FaultKind;
-use crate::scenario::{FaultsMode, Scenario};
+use crate::scenario::Scenario;
 use crate::summary::percent;
 use crate::validate::{Error, error};
 use crate::workloads::WorkloadKind;

@@ -4,10 +4,11 @@
 //! same on every platform. Node and client ids count from 1. A scenario from outside must pass [`Scenario::validate`]
 //! before it runs. [`Scenario::from_json`] does both.
 
+use crate::FaultsMode;
+use crate::StorageOptions;
 use crate::fate::Fate;
 use crate::faults::Fault;
 use crate::knobs::Knobs;
-use crate::storage::StorageOptions;
 use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -87,19 +88,6 @@ pub struct Step {
     pub think_us: u64,
     #[serde(rename = "do")]
     pub operation: Operation,
-}
-
-/// How hostile a drawn scenario is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum FaultsMode {
-    /// No faults.
-    None,
-    /// Rates are low, and at most one node is down at a time.
-    Light,
-    /// All faults are possible, but each seed turns some classes of faults off.
-    #[default]
-    Full,
 }
 
 /// What faults may destroy, and what the database must guarantee in return.
@@ -319,29 +307,6 @@ impl FromStr for Mode {
             "recoverable" => Ok(Self::Recoverable),
             "unrestricted" => Ok(Self::Unrestricted),
             _ => Err(format!("there is no mode {name:?}: choose recoverable or unrestricted")),
-        }
-    }
-}
-
-impl fmt::Display for FaultsMode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::None => "none",
-            Self::Light => "light",
-            Self::Full => "full",
-        })
-    }
-}
-
-impl FromStr for FaultsMode {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        match name {
-            "none" => Ok(Self::None),
-            "light" => Ok(Self::Light),
-            "full" => Ok(Self::Full),
-            _ => Err(format!("there is no faults mode {name:?}: choose one of none, light, full")),
         }
     }
 }

@@ -2,12 +2,15 @@
 //!
 //! The limits bound the memory and the time of a run. Drawn scenarios stay well within them.
 
+use sim_core::machine::Invalid;
+
+use crate::MAX_STEPS;
+use crate::StorageOptions;
 use crate::fate::{End, Fate, MessageFate};
 use crate::faults::{Fault, Side, Visitor, When};
 use crate::file::Application;
 use crate::knobs;
 use crate::scenario::{ClientProgram, DiskOptions, EngineOptions, Latency, NetworkOptions, Scenario};
-use crate::storage::StorageOptions;
 use crate::workloads::{Number, Operation, Workload};
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -28,6 +31,12 @@ pub enum Error {
     },
 }
 
+impl From<Invalid> for Error {
+    fn from(Invalid { field, reason }: Invalid) -> Self {
+        Self::Field { field, reason }
+    }
+}
+
 const MILLION: u32 = 1_000_000;
 /// One day of virtual time.
 const DAY_US: u64 = 86_400_000_000;
@@ -35,8 +44,6 @@ const DAY_US: u64 = 86_400_000_000;
 pub(crate) const MOST_SKEW_US: i64 = 3_600_000_000;
 pub const MAX_NODES: u8 = 15;
 pub const MAX_CLIENTS: u32 = 1_024;
-/// Of all clients together.
-pub const MAX_STEPS: usize = 1_000_000;
 pub(crate) const MAX_FAULTS: usize = 10_000;
 /// Faults that send SQL. Each needs an id for its client.
 pub const MAX_STATEMENTS: usize = 400;

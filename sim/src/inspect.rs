@@ -16,7 +16,6 @@ use sim_core::{Purpose, System, Universe};
 
 use crate::explain::narrate::moment;
 use crate::explain::plain;
-use crate::host::interrupt;
 use crate::play::watch;
 use crate::run::digest;
 use crate::run::film::{self, Event};
@@ -24,6 +23,7 @@ use crate::run::report::number;
 use crate::run::verdict::REVISION;
 use crate::systems::{self, Cluster};
 use crate::universe::Watch;
+use sim_core::host::interrupt;
 
 const FILM: Watch = Watch { film: true, decisions: false, states: false };
 

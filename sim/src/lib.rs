@@ -2,7 +2,7 @@
 //!
 //! The modules are layers, and a test keeps each from using a higher one. From the bottom:
 //!
-//! - [`host`] is the real machine, and [`hardware`] simulates the network, the disks and the clocks.
+//! - [`hardware`] simulates the network, the disks and the clocks.
 //! - [`run`] has the results of a run of the cluster.
 //! - [`universe`] runs one scenario of the cluster.
 //! - [`play()`] plays one scenario and returns its [report](run::report).
@@ -15,9 +15,7 @@
 
 pub mod cli;
 pub mod explain;
-pub mod host;
 pub mod inspect;
-mod logging;
 mod model;
 mod play;
 mod real;

@@ -9,10 +9,11 @@ use scenarios::file::Logged;
 use scenarios::{Fate, Recorder, Scenario};
 use sim_core::isolation;
 
-use crate::host::{stacks, thread_cpu_us};
 use crate::run::film::Event;
 use crate::run::report::Report;
 use crate::universe::{self, Direction, Played, Universe, Watch};
+use sim_core::host::stacks;
+use sim_core::host::thread_cpu_us;
 
 /// In bytes. The simulator's own frames lie below those of a statement.
 const STACK: usize = stacks::ANY_STATEMENT + stacks::SHALLOW;

@@ -1,23 +1,8 @@
 //! Keeps the modules of `sim` in layers. This is a program of its own, because `engine_testing` changes the knobs of any that links it.
 
 /// The top-level modules, the lowest first. Each may use only those before it. The root of the crate says what they do.
-const LAYERS: &[&str] = &[
-    "allocator",
-    "host",
-    "table",
-    "run",
-    "universe",
-    "logging",
-    "play",
-    "search",
-    "explain",
-    "systems",
-    "inspect",
-    "travel",
-    "real",
-    "model",
-    "cli",
-];
+const LAYERS: &[&str] =
+    &["table", "run", "universe", "play", "search", "explain", "systems", "inspect", "travel", "real", "model", "cli"];
 
 /// Another crate.
 const EXCEPTIONS: [&str; 1] = ["crate::hardware"];

@@ -4,6 +4,8 @@
 //!
 //! Validation is optimistic: a transaction buffers its writes, and its commit fails if another one has changed what it
 //! wrote, or read under validation, since its snapshot (first committer wins).
+//!
+//! The large generic functions are `#[inline(never)]`. Later crates then use the instances that `engine` has, and compile none.
 
 #[macro_use]
 extern crate engine_base;

@@ -82,6 +82,7 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         Ok(self.read(key, read)?.map(Cow::into_owned))
     }
 
+    #[inline(never)]
     fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {
         if let Some(check) = self.read_check() {
             return check.read(key, read);
@@ -100,6 +101,7 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         self.reader.get(key)
     }
 
+    #[inline(never)]
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {
         if let Some(check) = self.read_check() {
             return check.scan(&range, read);
@@ -176,6 +178,7 @@ impl<S: Storage> Transaction for PastView<'_, S> {
         Box::new(Self { reader: self.reader, txn: self.txn, past: self.past })
     }
 
+    #[inline(never)]
     fn first_hidden_write(&self, key: &[u8]) -> Result<Option<usize>, Error> {
         let since = self.past.savepoint;
         if let Some(spilled) = self.txn.spilled().filter(|spilled| spilled.count > since)

@@ -188,6 +188,7 @@ impl<S: Storage> Store<S> {
         self.recent.last_change(table)
     }
 
+    #[inline(never)]
     pub fn snapshot_get(&self, key: &[u8], at: Version) -> Result<Option<Vec<u8>>, Error> {
         Ok(self.snapshot_read(key, at)?.map(Cow::into_owned))
     }
@@ -289,6 +290,7 @@ impl<S: Storage> Store<S> {
 
     /// Decides whether keys that a snapshot has seen are still there. [`Store::validate`] refuses a snapshot that is too old.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn validate_existing(&self, keys: &PackedKeys, snapshot: Version) -> Result<Result<(), Conflict>, Error> {
         // Below the watermark, replicas have collected different tombstones.
         for key in keys.iter().filter(|_| (self.watermark..self.applied).contains(&snapshot)) {
@@ -316,6 +318,7 @@ impl<S: Storage> Store<S> {
     /// Decides whether a transaction may commit now: no key that it wrote, or read under validation, may have a version
     /// newer than its snapshot (first committer wins). A snapshot below the watermark is refused, because garbage
     /// collection may have removed the tombstone that conflicts.
+    #[inline(never)]
     pub fn validate(&self, commit: &Commit) -> Result<Result<(), Conflict>, Error> {
         let verdict = self.find_conflict(commit)?;
         let lookups = commit.writes.len() + commit.read_keys.len() + 4 * commit.read_ranges.len();
@@ -379,6 +382,7 @@ impl<S: Storage> Store<S> {
 
     /// The last position whose time is at most `time`. This must be before [`Store::time`], so that the result is
     /// final. Fails if garbage collection has removed the position or its time.
+    #[inline(never)]
     pub fn position_at(&self, time: Time) -> Result<Version, Error> {
         assert!(time < self.time, "a commit may still come that has the time {time}");
         if self.watermark > 0 && self.time_up_to(self.watermark)? > time {
@@ -401,6 +405,7 @@ impl<S: Storage> Store<S> {
     }
 
     /// Like [`Store::commit`], at the given time or that of the previous commit, whichever is later.
+    #[inline(never)]
     pub fn commit_at(
         &mut self,
         time: Option<Time>,
@@ -522,6 +527,7 @@ impl<S: Storage> Store<S> {
 
     /// Moves the watermark, as the event at a new position. Each later commit removes some of what no snapshot from there on
     /// sees, and so does [`Store::maintain`].
+    #[inline(never)]
     pub fn move_watermark(&mut self, version: Version, watermark: Version) -> Result<(), Error> {
         assert!(watermark >= self.watermark, "watermark {watermark} is before {}", self.watermark);
         assert!(watermark <= version, "watermark {watermark} is after position {version}");
@@ -547,6 +553,7 @@ impl<S: Storage> Store<S> {
 
     /// Moves the watermark, and removes at once what no snapshot from there on sees. Returns how many versions and times it
     /// removed.
+    #[inline(never)]
     pub fn collect(&mut self, version: Version, watermark: Version) -> Result<u64, Error> {
         self.move_watermark(version, watermark)?;
         let mut removed = 0;
@@ -558,6 +565,7 @@ impl<S: Storage> Store<S> {
 
     /// Continues garbage collection, and a compaction of the storage, by a step of bounded size each. Returns whether there
     /// is more to do.
+    #[inline(never)]
     pub fn maintain(&mut self) -> Result<bool, Error> {
         self.try_sweep()?;
         self.is_compacting = self.storage.compact_step()?;
@@ -635,6 +643,7 @@ impl<S: Storage> Store<S> {
     }
 
     /// How many versions and times are left that garbage collection has to remove. For observers.
+    #[inline(never)]
     pub fn uncollected(&self) -> Result<usize, Error> {
         let garbage = Garbage::below(self.watermark, &self.storage, &self.stages)?;
         let mut entries = self.storage.entries(layout::collected()).peekable();
@@ -652,6 +661,7 @@ impl<S: Storage> Store<S> {
 
     /// A digest of what the store stands for, to compare replicas. It leaves out what garbage collection has to remove,
     /// because replicas at the same position may have come to different points with that.
+    #[inline(never)]
     pub fn digest(&self) -> Result<u64, Error> {
         let mut hasher = crc32fast::Hasher::new();
         let mut bytes = 0u64;

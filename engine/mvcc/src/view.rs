@@ -109,6 +109,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         Ok(self.read(key, read)?.map(Cow::into_owned))
     }
 
+    #[inline(never)]
     fn read(&self, key: &[u8], read: Read) -> Result<Option<Cow<'_, [u8]>>, Error> {
         if let Some(check) = self.read_check() {
             return check.read(key, read);
@@ -124,6 +125,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.reader.get(key)
     }
 
+    #[inline(never)]
     fn read_to(&self, value: &mut Vec<u8>, key: &[u8], read: Read) -> Result<bool, Error> {
         if let Some(check) = self.read_check() {
             return check.read_to(value, key, read);
@@ -142,6 +144,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.reader.get_to(value, key)
     }
 
+    #[inline(never)]
     fn read_all(&self, keys: &Packed, read: Read, take: TakePair<'_>) -> Result<(), Error> {
         if let Some(check) = self.read_check() {
             return check.read_all(keys, read, take);
@@ -154,6 +157,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         Ok(())
     }
 
+    #[inline(never)]
     fn scan(&self, range: KeyRange, read: Read) -> Result<Scan<'_>, Error> {
         if let Some(check) = self.read_check() {
             return check.scan(&range, read);
@@ -167,6 +171,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         Ok(Box::new(Merge::new(stored, own)))
     }
 
+    #[inline(never)]
     fn cursor(&self, range: KeyRange, reverse: bool, read: Read) -> Result<Box<dyn Cursor + '_>, Error> {
         if let Some(check) = self.read_check() {
             return check.cursor(&range, reverse, read);
@@ -189,6 +194,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.head.map(|head| head.snapshot(at)).or_else(|| self.reader.with(|store| store.snapshot(at)))
     }
 
+    #[inline(never)]
     fn may_reuse(&self, table: &[u8], read_at: &Snapshot) -> bool {
         self.txn.record_unlocked(Some(table), Read::Data);
         let has_written = self.txn.spilled().is_some() || self.txn.own_in(&prefix_range(table)).next().is_some();
@@ -240,6 +246,7 @@ impl<S: Storage> Transaction for View<'_, S> {
         Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
     }
 
+    #[inline(never)]
     fn exists(&self, key: &[u8]) -> Result<bool, Error> {
         if let Some(check) = self.read_check() {
             return check.exists(key);

@@ -22,6 +22,7 @@
 mod analysis;
 mod checks;
 mod encrypted;
+mod instances;
 mod keys;
 mod locks;
 mod notify;
@@ -201,6 +202,7 @@ impl<S: Storage> Database<S> {
         Self::with(storage, options, None, Plugins::default())
     }
 
+    #[inline(never)]
     fn with(
         storage: S,
         options: DatabaseOptions,

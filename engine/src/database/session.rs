@@ -112,6 +112,7 @@ impl<S: Storage> Session<S> {
 
     /// Runs statements that are separated by semicolons, up to the first one that fails. Outside BEGIN and COMMIT, each
     /// statement is a transaction of its own.
+    #[inline(never)]
     pub fn execute(&mut self, sql: &str) -> Result<Vec<Output>> {
         let statements = catch_panic(|| sql::parse_all_within(sql, self.state.variables().limits()));
         if let Err(error) = &statements {
@@ -124,12 +125,14 @@ impl<S: Storage> Session<S> {
     }
 
     /// Parses a statement, which can then run many times.
+    #[inline(never)]
     pub fn prepare(&self, sql: &str) -> Result<Prepared> {
         let statement = catch_panic(|| sql::parse_within(sql, self.state.variables().limits()))?;
         Ok(Prepared::new(statement).parsed_from(sql.into(), 0))
     }
 
     /// Runs a statement, and returns all its rows at once. See also [`Session::query`].
+    #[inline(never)]
     pub fn run(&mut self, prepared: &Prepared, params: &[Value]) -> Result<Output> {
         let result = match prepared.statement().kind() {
             Kind::Query => self

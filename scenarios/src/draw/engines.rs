@@ -3,8 +3,8 @@
 //! Replicas must agree whatever their stores are, so the usual comparison of replicas judges a mixed cluster.
 
 use super::region::{Record, Region};
+use crate::StorageOptions;
 use crate::scenario::Scenario;
-use crate::storage::StorageOptions;
 
 /// The shares of the seeds with an LSM tree on all nodes, on some, and on none.
 const SHARES: [u64; 3] = [15, 10, 75];
@@ -18,7 +18,7 @@ pub(super) fn add(scenario: &mut Scenario, mut region: Region<'_>) {
         return;
     }
     let mut record: Record<64> = region.record();
-    let mut draw = || StorageOptions::draw_lsm(&mut region.record::<64>(), LEAST_MEMTABLE);
+    let mut draw = || super::storage::draw_lsm(&mut region.record::<64>(), LEAST_MEMTABLE);
     match record.weighted(&SHARES) {
         0 => engine.storage = draw(),
         1 => engine.node_storage = (1..=scenario.nodes).filter(|_| record.percent(50)).map(|id| (id, draw())).collect(),

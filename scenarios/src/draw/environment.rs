@@ -4,10 +4,10 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::FaultsMode;
 use crate::faults::FaultKind;
 use crate::knobs::Knobs;
-use crate::scenario::{Clock, DiskOptions, EngineOptions, FaultsMode, Latency, NetworkOptions};
-use crate::storage::StorageOptions;
+use crate::scenario::{Clock, DiskOptions, EngineOptions, Latency, NetworkOptions};
 
 /// Draws whether a class of faults is on.
 pub(crate) fn class<const N: usize>(record: &mut Record<N>, mode: FaultsMode) -> bool {
@@ -139,7 +139,7 @@ pub(super) fn engine(
     // With a short retention, snapshots expire while transactions still read them. Not all runs should have that.
     let short = record.percent(35);
     let retention = if short { record.range(3, 20) } else { record.scale(40, 2_000) };
-    let storage = StorageOptions::draw(record);
+    let storage = super::storage::draw(record);
     let flush_every = record.scale(1, 256) as u32;
     let cached_statements = record.scale(1, 256) as u32;
     EngineOptions {
@@ -150,7 +150,7 @@ pub(super) fn engine(
         max_bytes_per_append,
         max_inflight,
         retention: collected.then_some(retention),
-        storage: storage.or_pages(record, disk.sector),
+        storage: super::storage::or_pages(storage, record, disk.sector),
         flush_every,
         cached_statements,
         locks: false,

@@ -5,8 +5,9 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::FaultsMode;
 use crate::faults::{Fault, FaultKind, When};
-use crate::scenario::{FaultsMode, Scenario};
+use crate::scenario::Scenario;
 
 /// The share of the seeds, if their clusters can grow.
 const PERCENT: u64 = 12;

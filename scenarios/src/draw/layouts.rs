@@ -1,9 +1,9 @@
 //! Gives the nodes of some seeds compression or a table heap: all of them the same, or some of them each its own.
 
 use super::region::{Record, Region};
-use crate::layout::Layout;
+use crate::Layout;
+use crate::StorageOptions;
 use crate::scenario::Scenario;
-use crate::storage::StorageOptions;
 
 /// The shares of the seeds with one layout on all nodes, with several, and with plain data.
 const SHARES: [u64; 3] = [15, 15, 70];

@@ -17,14 +17,16 @@ mod overlap;
 mod region;
 mod size;
 mod spill;
+mod storage;
 mod upkeep;
 
+use crate::FaultsMode;
+use crate::StorageOptions;
 use crate::faults::{self, FaultClass};
 use crate::file::{IsolationLevel, ScenarioFile};
 use crate::knobs::{self, Knobs};
 use crate::protocol::ProtocolKind;
-use crate::scenario::{FaultsMode, Mode, Scenario};
-use crate::storage::StorageOptions;
+use crate::scenario::{Mode, Scenario};
 use crate::streams::stream;
 use crate::validate::MAX_STEPS_PER_CLIENT;
 use crate::workloads::WorkloadKind;

@@ -6,10 +6,11 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::FaultsMode;
+use crate::StorageOptions;
 use crate::ballast::Ballast;
 use crate::faults::{Activity, Fault, FaultKind, When};
-use crate::scenario::{FaultsMode, Scenario};
-use crate::storage::StorageOptions;
+use crate::scenario::Scenario;
 
 /// The share of the seeds. Those with a store in memory stay as they are, because their logs are never compacted.
 const PERCENT: u64 = 30;

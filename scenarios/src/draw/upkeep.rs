@@ -3,8 +3,9 @@
 
 use super::Size;
 use super::region::{Record, Region};
+use crate::FaultsMode;
 use crate::faults::{Fault, FaultKind, When};
-use crate::scenario::{FaultsMode, Scenario, Upkeep};
+use crate::scenario::{Scenario, Upkeep};
 use crate::workloads::WorkloadKind;
 
 /// The share of the seeds that collect garbage.

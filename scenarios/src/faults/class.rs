@@ -9,7 +9,8 @@ use sim_hardware::faults::{self, FaultName, Selection};
 
 use super::FaultKind;
 
-use crate::scenario::{Clock, FaultsMode, Scenario};
+use crate::FaultsMode;
+use crate::scenario::{Clock, Scenario};
 
 /// A class of random faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

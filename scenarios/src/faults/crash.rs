@@ -1,7 +1,7 @@
 //! `crash` and `restart`: a node stops, and starts again. A power loss can hit several nodes at once.
 
 use super::{Class, Definition, Draft, FaultKind, World, kinds};
-use crate::scenario::FaultsMode;
+use crate::FaultsMode;
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)*

@@ -7,8 +7,8 @@
 //! more operations takes. So it gets round after round, for as long as its clients may run.
 
 use super::{CLASSES, Fault, FaultKind, When};
+use crate::FaultsMode;
 use crate::draw::{Record, Region, Size, class};
-use crate::scenario::FaultsMode;
 use crate::validate::MAX_FAULTS;
 
 /// No fault starts at a fixed time before this, so that the cluster can elect a first leader.

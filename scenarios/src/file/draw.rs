@@ -10,12 +10,13 @@ use sim_hardware::draw::{Dice, Draw as _, below};
 
 use super::application::{Application, IsolationLevel};
 use super::{ScenarioFile, script::Value};
+use crate::FaultsMode;
 use crate::draw::{Choices, Overrides};
 use crate::faults::{Aim, FaultClass, FaultKind};
 use crate::protocol::Protocol;
-use crate::scenario::{FaultsMode, Mode, Scenario};
-use crate::storage::{Replacement, StorageOptions};
+use crate::scenario::{Mode, Scenario};
 use crate::workloads::{Operation, Workload};
+use crate::{Replacement, StorageOptions};
 
 /// Tells the dice of this module from others of the same seed.
 const DICE: u64 = u64::from_be_bytes(*b"ownrules");

@@ -16,10 +16,10 @@ use super::source::{Flaw, Mistake, Source, quoted};
 use super::transcript::Ending;
 use super::workers::MAX_WORKERS;
 use super::{Call, ScenarioFile, run};
+use crate::FaultsMode;
 use crate::client::{Client, Failure, Rows};
 use crate::faults::FaultClass;
 use crate::recorder::Recorder;
-use crate::scenario::FaultsMode;
 use crate::workloads::{Session, backoff_us, real::is_transient};
 
 /// SQL with these words reaches beyond the schema of the run.

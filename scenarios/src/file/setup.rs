@@ -22,7 +22,7 @@ use engine_postgres::{Admission, Connection, Effect, Response};
 
 use super::source::{Flaw, Mistake, Source, first_word};
 use super::{Application, START_MS};
-use crate::storage::{Replacement, StorageOptions};
+use crate::{Replacement, StorageOptions};
 
 /// The most steps of one statement. A step is a row that an operator looks at.
 const MAX_STEPS: u64 = 20_000_000;

@@ -43,6 +43,8 @@ pub fn command() -> String {
         called.display().to_string()
     } else if called.parent().is_some_and(|folder| folder.ends_with("release")) {
         format!("cargo run --release {options}")
+    } else if called.parent().is_some_and(|folder| folder.ends_with("edit")) {
+        format!("cargo run --profile edit {options}")
     } else {
         declared.into()
     }

@@ -111,7 +111,6 @@ impl FaultName {
 
 /// Which random faults a user allows: `none`, `light`, `full`, or names like `kill,disk`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Selection {
     None,
     /// Only crashes, unless a system has a mild mix of its own.

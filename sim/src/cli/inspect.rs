@@ -7,8 +7,8 @@ use clap::Subcommand;
 use sim_core::command::{Choices, print, print_json, refuse_same, seeds};
 use sim_core::saved::Saved;
 
-use crate::host::interrupt;
 use crate::{inspect, systems};
+use sim_core::host::interrupt;
 
 /// The exit code of `diff` if the runs differ.
 const DIFFERENT: u8 = 4;

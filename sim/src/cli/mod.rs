@@ -10,7 +10,7 @@ use clap::{ArgMatches, FromArgMatches, Subcommand};
 use sim_core::command::{CommandLine, Task};
 
 use crate::travel::Travel;
-use crate::{logging, model, real, systems};
+use crate::{model, real, systems};
 
 const ABOUT: &str = "Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges \
 its answers. The same seed always plays the same universe.";
@@ -61,7 +61,7 @@ pub fn main() -> ExitCode {
     let mut line = CommandLine::new(program(), systems::subjects());
     line.tasks = &TASKS;
     line.run_own = run;
-    line.start_log = logging::init;
+    line.start_log = sim_harness::logging::init;
     line.replay_other = model::replay;
     line.main()
 }

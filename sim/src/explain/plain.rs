@@ -1,35 +1,13 @@
-//! Explains the run of any system by its [story](sim_core::Played::story): as text, as a film, and as a page.
+//! Explains the run of any system by its [story](sim_core::Played::story): as a film, and as a page.
 
-use sim_core::report::{self, Report};
-use sim_core::{Note, Played, Purpose, System, suspects};
+use sim_core::report::Report;
+use sim_core::{Note, System, suspects};
+use sim_harness::story::Run;
 
 use crate::explain::html;
-use crate::explain::narrate::{Decisive, Sentence, moment};
+use crate::explain::narrate::{Decisive, Sentence};
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
-
-/// How many notes are shown before a failure.
-const LED_THERE: usize = 8;
-
-/// A run, without the types of its system.
-pub(crate) struct Run {
-    /// The scenario as labels with texts, and as a part of the report.
-    rows: Vec<(String, String)>,
-    drawn: String,
-    report: Report,
-    /// The text of the report, with the remarks of the system.
-    happened: String,
-    story: Vec<Note>,
-}
-
-impl Run {
-    pub(crate) fn of<S: System>(scenario: &S::Scenario) -> Self {
-        let Played { report, story, .. } = S::play(scenario, Purpose::Story);
-        let (rows, drawn) = (S::describe(scenario).rows, report::draw::<S>(scenario));
-        let (happened, report) = (report.text(), report.without_remarks());
-        Self { rows, drawn, report, happened, story }
-    }
-}
 
 pub(crate) fn events(story: &[Note]) -> Vec<Event> {
     let event = |note: &Note| Event {
@@ -39,34 +17,6 @@ pub(crate) fn events(story: &[Note]) -> Vec<Event> {
         what: What::Note { text: note.text.clone() },
     };
     story.iter().map(event).collect()
-}
-
-/// Tells what was found and what came last before it, and then the scenario and the whole story.
-pub(crate) fn show(Run { drawn, report, happened, story, .. }: &Run) -> (String, Verdict) {
-    let mut text = String::new();
-    if let Some(finding) = report.outcome.finding() {
-        text = report::headline(finding) + "\n";
-        if !finding.evidence.is_empty() {
-            text.push_str("the evidence\n");
-            for line in &finding.evidence {
-                report::row(&mut text, "  ", line);
-            }
-            text.push('\n');
-        }
-        text.push_str("before it\n");
-        tell(&mut text, &story[story.len().saturating_sub(LED_THERE)..]);
-        text.push('\n');
-    }
-    text.push_str(drawn);
-    text.push_str("\nwhat happens\n");
-    tell(&mut text, story);
-    (format!("{text}\n{happened}{}\n", report.outcome.line(report.seed)), report.outcome.clone())
-}
-
-fn tell(text: &mut String, notes: &[Note]) {
-    for note in notes {
-        report::row(text, &format!("  {}  ", moment(note.at_ns)), &note.text);
-    }
 }
 
 pub(crate) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {

@@ -16,12 +16,13 @@ use crate::explain::narrate::Account;
 use crate::explain::near::{self, Near};
 use crate::explain::odds::{self, Odds};
 use crate::explain::recording::Recording;
-use crate::host::{WallClock, interrupt};
 use crate::play::{play, watch};
 use crate::run::Cluster;
 use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::universe::Watch;
+use sim_core::host::WallClock;
+use sim_core::host::interrupt;
 
 /// About how many events all branches for the plot of the odds may have together. That takes a few seconds.
 const ODDS_EVENTS: u64 = 3_000_000;

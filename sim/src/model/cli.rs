@@ -13,7 +13,8 @@ use stateright::{Checker as _, HasDiscoveries, Model as _};
 
 use super::rules::{self, Rule};
 use super::{Action, Bounds, COMPLETE, Cluster, SAFE};
-use crate::host::{WallClock, interrupt};
+use sim_core::host::WallClock;
+use sim_core::host::interrupt;
 
 const FORMAT: u32 = 1;
 

@@ -17,7 +17,7 @@ use sim_clients::complete;
 use sim_clients::postgres::{Address, Broken, Connection, is_in_doubt, set_isolation};
 
 use super::{PATIENCE, UNPOISONED};
-use crate::host::WallClock;
+use sim_core::host::WallClock;
 
 /// The name under which a server lists these clients.
 pub(super) const APPLICATION: &str = "sim real";

@@ -44,8 +44,9 @@ pub(crate) use self::faults::fault_names;
 use self::faults::{Deck, Faults};
 use self::plan::Plan;
 use self::report::Report;
-use crate::host::{WallClock, interrupt};
 use crate::systems::{Chosen, chosen};
+use sim_core::host::WallClock;
+use sim_core::host::interrupt;
 
 /// How long a database without faults may take for anything that is asked of it.
 const PATIENCE: Duration = Duration::from_mins(1);

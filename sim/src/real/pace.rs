@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::host::WallClock;
+use sim_core::host::WallClock;
 
 /// The operations of one client in a burst.
 const BURST: usize = 4;

@@ -17,7 +17,8 @@ use super::faults::Faults;
 use super::pace::Pace;
 use super::report::{Counts, Report};
 use super::{Halt, PATIENCE, finding};
-use crate::host::{interrupt, stacks};
+use sim_core::host::interrupt;
+use sim_core::host::stacks;
 
 /// Every other client gives up after this time, so that it leaves a paused node while its statement is still there.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);

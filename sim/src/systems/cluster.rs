@@ -97,7 +97,7 @@ impl System for Cluster {
     }
 
     fn has_function(path: &str) -> bool {
-        super::is_of_orrery(path)
+        sim_harness::is_of_orrery(path)
     }
 
     fn broken_rules(scenario: &Scenario) -> Vec<String> {

@@ -1,41 +1,32 @@
-//! The systems that `sim` can simulate. Each implements [`System`], so [`sim_core`] sweeps, shrinks and replays it.
+//! The systems that `sim` can simulate. The cluster is in this crate, and each other one is a crate of its own. Each implements
+//! [`System`], so [`sim_core`] sweeps, shrinks and replays it.
 
-mod alone;
 mod cluster;
 mod cluster_adapter;
-pub mod embedded;
-mod from_bytes;
-mod mixed;
-mod nodes;
-pub mod servers;
-pub mod sessions;
-mod source;
-pub mod store;
 
 use scenarios::streams::stream;
-use sim_core::command::Subjects;
+use sim_core::command::{Adapter, Subjects};
 use sim_core::{System, Universe};
 
 use crate::hardware::draw::below;
 
 pub use crate::run::Cluster;
-pub use alone::{Engine, Overrides};
 pub(crate) use cluster_adapter::{Chosen, chosen, overrides as cluster_overrides};
-pub use embedded::Embedded;
-pub use from_bytes::FromBytes;
-pub use nodes::Nodes;
-pub use servers::Servers;
-pub use sessions::Sessions;
-pub use store::Store;
+pub use sim_embedded::Embedded;
+pub use sim_harness::{FromBytes, Overrides};
+pub use sim_nodes::Nodes;
+pub use sim_servers::Servers;
+pub use sim_sessions::Sessions;
+pub use sim_store::{self as store, Store};
 
 /// A line here gives a system all commands.
 pub(crate) fn subjects() -> Subjects {
     let mut subjects = Subjects::new(cluster_adapter::adapter());
-    subjects.add(store::adapter());
-    subjects.add(embedded::adapter());
-    subjects.add(sessions::adapter());
-    subjects.add(servers::adapter());
-    subjects.add(nodes::adapter());
+    subjects.add(with_page(sim_store::adapter()));
+    subjects.add(with_page(sim_embedded::adapter()));
+    subjects.add(with_page(sim_sessions::adapter()));
+    subjects.add(with_page(sim_servers::adapter()));
+    subjects.add(with_page(sim_nodes::adapter()));
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     subjects.add(sim_clusters::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -43,12 +34,10 @@ pub(crate) fn subjects() -> Subjects {
     subjects
 }
 
-/// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
-/// no suspect.
-fn is_of_orrery(path: &str) -> bool {
-    let observes =
-        ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
-    (path.starts_with("engine") || path.starts_with("server::")) && !observes
+/// The page of the cluster's reports can also tell the story of another system.
+fn with_page<S: System>(mut adapter: Adapter<S>) -> Adapter<S> {
+    adapter.page = crate::explain::plain::page::<S>;
+    adapter
 }
 
 /// The name of a system, and what draws its universe.
@@ -80,7 +69,11 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
 /// The universe that `sim --seed` plays. The seed also draws its system.
 pub fn draw(seed: u64, options: &scenarios::Overrides) -> Universe {
     match drawn(seed, options) {
-        Some((_, draw)) => draw(seed, &Overrides { ops: options.ops, faults: options.faults, named_faults: None }),
+        Some((_, draw)) => {
+            let mut overrides = Overrides::default();
+            (overrides.ops, overrides.faults) = (options.ops, options.faults);
+            draw(seed, &overrides)
+        }
         None => Universe::of::<Cluster>(Cluster::draw(seed, options)),
     }
 }

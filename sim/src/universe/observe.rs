@@ -6,6 +6,7 @@ use checkers::timestamps::Stamp;
 use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{MessageKind, Target, When};
+use sim_harness::checks::messages;
 
 use super::orrery::{Orrery, OrreryNode};
 use super::record::Occurrence;
@@ -54,7 +55,7 @@ impl Universe {
         match input {
             Input::Tick => self.monitor.borrow_mut().ticked(usize::from(id)),
             Input::Packet(packet) => {
-                if let Some(request) = packet.request() {
+                if let Some(request) = packet.envelope().and_then(messages::request) {
                     let Status { role, term, vote, recovering, last, last_term, .. } = node.status();
                     let has_leader = matches!(role, Role::Follower { led: true } | Role::Leader);
                     let voter =
@@ -270,7 +271,9 @@ impl Universe {
         let mut monitor = self.monitor.borrow_mut();
         let (mut result, quorum) = (Ok(()), self.quorum());
         for (_, packet) in &output.packets {
-            result = result.and_then(|()| packet.report(&mut monitor, has_written, quorum));
+            if let Some(envelope) = packet.envelope() {
+                result = result.and_then(|()| messages::report(envelope, &mut monitor, has_written, quorum));
+            }
         }
         for &(token, index) in &output.answered {
             result = result.and_then(|()| monitor.reads_at(usize::from(id), token, index, quorum));

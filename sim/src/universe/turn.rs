@@ -1,6 +1,7 @@
 //! What goes into a turn of a node, and what the universe observes of it.
 
 use checkers::raft::HardState;
+pub use sim_harness::checks::gauges::Gauge;
 
 use super::orrery::Packet;
 use crate::hardware::network::Address;
@@ -29,17 +30,6 @@ pub struct Output {
     pub asked: Option<u64>,
     /// The questions that were answered, and the read indexes.
     pub answered: Vec<(u64, u64)>,
-}
-
-/// Something that a node holds, with a bound. A correct node may exceed the bound while it works, but not for long when
-/// it has nothing to do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Gauge {
-    /// A stable name, because verdicts contain it.
-    pub name: &'static str,
-    pub value: u64,
-    /// The highest value at rest.
-    pub bound: u64,
 }
 
 /// What a node found when it recovered.

@@ -5,6 +5,7 @@ mod command_line;
 mod determinism;
 mod disk_conformance;
 mod filming;
+mod from_bytes;
 mod generated_sql;
 mod html_report;
 mod inspecting;

@@ -121,6 +121,7 @@ fn next_chunk(pairs: &mut impl Iterator<Item = (Vec<u8>, Change)>) -> Batch {
 impl<S: Storage> Store<S> {
     /// Moves the writes that a transaction has in memory into the store. If that fails, the transaction keeps them in memory.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn spill(&mut self, txn: &mut Txn) -> Result<(), Error> {
         let mut spilling = Spilling::of(txn);
         while self.spill_step(txn, &mut spilling)? {}
@@ -258,6 +259,7 @@ impl<S: Storage> Store<S> {
 
     /// Step 1, for a transaction that is validated.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn begin_large(&mut self, mut txn: Txn) -> Result<LargeCommit, Error> {
         self.undo_unfinished()?;
         self.spill(&mut txn)?;
@@ -270,6 +272,7 @@ impl<S: Storage> Store<S> {
 
     /// Continues step 2. Returns whether to call this again. After an error, the commit must be dropped.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn continue_large(&mut self, commit: &mut LargeCommit) -> Result<bool, Error> {
         let Some(uses) = self.next_uses(&commit.spilled, &mut commit.rest)? else { return Ok(false) };
         self.check_room()?;
@@ -293,6 +296,7 @@ impl<S: Storage> Store<S> {
 
     /// Step 3.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn finish_large(&mut self, commit: &LargeCommit, time: Option<Time>) -> Result<Version, Error> {
         if let Some(expected) = &commit.expected {
             expected.check_all_taken();
@@ -337,6 +341,7 @@ impl<S: Storage> Store<S> {
     /// Continues step 4 for one transaction that has ended, or for any. Returns whether it has made progress. On a full
     /// disk it makes none.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn discard_step(&mut self, only: Option<SpillId>) -> Result<bool, Error> {
         let Some(&id) = self.spills.ended.iter().find(|&&id| only.is_none_or(|only| id == only)) else {
             return Ok(false);

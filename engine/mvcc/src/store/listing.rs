@@ -29,6 +29,7 @@ pub enum Stored {
 impl<S: Storage> Store<S> {
     /// The oldest versions come first. The value of a tombstone is `None`.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn listing(&self) -> Result<BTreeMap<Stored, Option<Vec<u8>>>, Error> {
         let mut pairs = Vec::new();
         self.for_each_live_pair(&mut |key, value| pairs.push((key, value)))?;

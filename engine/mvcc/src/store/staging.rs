@@ -69,6 +69,7 @@ impl<S: Storage> Store<S> {
 
     /// Takes a part at a new position. It has no effect unless it is the next one of its stage, so parts may come twice.
     #[doc(hidden)]
+    #[inline(never)]
     pub fn add_part(&mut self, position: Version, part: Part) -> Result<(), Error> {
         let Part { stage: id, number, snapshot, writes } = part;
         let first = Stage::Open(OpenStage { snapshot, parts: 0, rivals: BTreeSet::new(), tables: BTreeSet::new() });
@@ -118,6 +119,7 @@ impl<S: Storage> Store<S> {
 
     /// Makes all parts of an open stage visible at a new position. Otherwise like [`Store::commit_at`].
     #[doc(hidden)]
+    #[inline(never)]
     pub fn commit_stage(
         &mut self,
         id: StageId,

@@ -13,6 +13,9 @@ use corosensei::stack::DefaultStack;
 /// In bytes. Enough for code that does not recurse deeply, and for threads that only start universes.
 pub const SHALLOW: usize = if cfg!(unoptimised) { 8 << 20 } else { 2 << 20 };
 
+/// In bytes. Enough for the deepest statement of SQL, which needs 2 MiB with optimisation and up to 128 MiB without.
+pub const ANY_STATEMENT: usize = if cfg!(unoptimised) { 128 << 20 } else { 16 << 20 };
+
 /// The exit code of errors that are no verdicts.
 const NO_VERDICT: i32 = 2;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Cluster, Halt, PATIENCE, POLL, State, Status, directory};
-use crate::host::WallClock;
+use sim_core::host::WallClock;
 
 impl Cluster {
     /// Gives the lead to a node of a settled cluster.

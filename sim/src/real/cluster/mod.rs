@@ -33,7 +33,7 @@ pub(super) use self::proxy::Cut;
 use self::proxy::{Network, Proxy};
 use super::client::{APPLICATION, Database, LONG_TIMEOUT};
 use super::{Halt, PATIENCE, UNPOISONED, finding};
-use crate::host::WallClock;
+use sim_core::host::WallClock;
 
 /// The pause between two looks at a cluster that is not ready.
 const POLL: Duration = Duration::from_millis(150);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rustix::io::{FdFlags, fcntl_setfd};
 use rustix::net::{self, AddressFamily, SocketType, sockopt};
 
-use crate::host::WallClock;
+use sim_core::host::WallClock;
 
 /// A process group whose leader is a shell. The shell kills the group when its input ends, which happens however this process
 /// ends. The group also keeps Ctrl-C from the nodes, so that an interrupted run still gets its final read.

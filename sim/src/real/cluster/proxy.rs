@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use rustix::net::sockopt::set_socket_linger;
 
-use crate::host::stacks::SHALLOW;
 use crate::real::UNPOISONED;
+use sim_core::host::stacks::SHALLOW;
 
 /// The length of what a peer sends first: `ORRERY1\n`, and its id.
 const GREETING: usize = 9;

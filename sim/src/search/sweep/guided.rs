@@ -10,11 +10,12 @@ use sim_core::Universe;
 use sim_core::sweep::{Origin, Tally};
 
 use super::{Options, Shard, Summary};
-use crate::host::{interrupt, stacks};
 use crate::run::Cluster;
 use crate::run::report::Report;
 use crate::run::trace;
 use crate::search::guided::{self, Input, Search, corpus};
+use sim_core::host::interrupt;
+use sim_core::host::stacks;
 
 /// How many inputs the search makes before it learns from their runs.
 const BATCH: usize = 16;

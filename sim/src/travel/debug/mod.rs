@@ -18,8 +18,8 @@ use sim_core::command::print;
 use self::command::Command;
 use self::session::{Reply, Session};
 use crate::explain::recording::Recording;
-use crate::host::stacks;
 use crate::table;
+use sim_core::host::stacks;
 
 #[derive(Args)]
 #[command(after_help = command::HELP)]

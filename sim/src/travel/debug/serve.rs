@@ -14,7 +14,7 @@ use engine::storage::{AnyStorage, Memory};
 use engine_postgres::{Admission, Connection, Effect, Embedded};
 use scenarios::file::START_MS;
 
-use crate::host::stacks;
+use sim_core::host::stacks;
 
 thread_local! {
     /// What `now()` says on this connection, in milliseconds since 1970.

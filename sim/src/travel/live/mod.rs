@@ -22,8 +22,8 @@ use self::http::{Asked, Page, Server};
 use crate::explain::narrate::moment;
 use crate::explain::recording::Recording;
 use crate::explain::{html, post_mortem};
-use crate::host::stacks;
 use crate::systems::{Cluster, cluster_overrides};
+use sim_core::host::stacks;
 
 #[derive(Args)]
 pub(crate) struct Arguments {

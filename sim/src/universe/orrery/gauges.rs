@@ -1,18 +1,17 @@
-//! What a node of the engine holds that must shrink again when the node has nothing to do.
+//! The gauges of a cluster's node: those of any node, and those of its store and its files.
 //!
 //! Each bound follows from how the engine works.
 
 use engine::disk::is_file_of_keyring;
 use engine::mvcc;
-use engine::node::Node;
-use engine::node::protocol::next_transaction;
-use engine::raft::{Raft, Role};
+use engine::raft::Role;
 use engine::storage::{AnyStorage, Status, Storage, Survey, closed};
 use scenarios::{EngineOptions, StorageOptions};
+use sim_harness::checks::gauges::{Gauge, expired_records, log_bytes, of_requests, uncollected_positions};
 
+use super::earlier;
 use super::node::OrreryNode;
-use super::{contents, earlier};
-use crate::universe::turn::Gauge;
+use sim_harness::checks::contents;
 
 /// A log and a store. Of each there can be an old one that was set aside, and a new one that is not complete. A store of
 /// pages has a log too, and perhaps the one before.
@@ -20,42 +19,6 @@ const FILES: u64 = 8;
 
 /// Only a batch begins a checkpoint. So a log of pages can keep what the batches during the last checkpoint wrote.
 const LAST_BATCHES: u64 = 4 << 20;
-
-/// What a node holds for its clients, whatever its options are. `clients` may be connected.
-pub fn of_requests(node: &Node, clients: u64) -> Vec<Gauge> {
-    let (store, backlog) = (node.machine().store(), node.backlog());
-    let gauge = |name, value, bound| Gauge { name, value, bound };
-    vec![
-        gauge("sessions", node.connections() as u64, clients),
-        // The gateway sends a lost proposal or read again until the log or the leader has answered it.
-        gauge("unanswered-requests", backlog.unanswered as u64, 0),
-        gauge("queued-commands", backlog.queued as u64, 0),
-        // A session that is idle with locks ends soon, and so does the link of a gateway that is gone.
-        gauge("locks", node.locks().len() as u64, 0),
-        // The leader abandons a stage without a gateway, and spilled writes end with their transaction.
-        gauge("open-stages", store.open_stages().count() as u64, 0),
-        gauge("ended-spills", u64::from(store.has_leftovers()), 0),
-    ]
-}
-
-/// A compaction must drop as much as it keeps. It also keeps a collection that is not applied yet.
-pub fn log_bytes(raft: &Raft, margin: u64) -> Gauge {
-    let value = raft.persisted_entries().iter().map(|entry| entry.size() as u64).sum();
-    Gauge { name: "log-bytes", value, bound: margin.saturating_add(64).saturating_mul(2) }
-}
-
-pub fn expired_records(node: &Node, retention: u64) -> Result<Gauge, mvcc::Error> {
-    // The removal itself takes positions, and so do the garbage collections meanwhile.
-    let oldest = next_transaction(0, node.machine().applied().saturating_sub(4 * retention));
-    let value = node.machine().records(0, usize::MAX)?.iter().filter(|(_, number)| *number < oldest).count() as u64;
-    Ok(Gauge { name: "expired-records", value, bound: 0 })
-}
-
-/// The leader moves the watermark once twice the retention has accumulated.
-pub fn uncollected_positions(node: &Node, retention: u64) -> Gauge {
-    let store = node.machine().store();
-    Gauge { name: "uncollected-positions", value: store.applied() - store.watermark(), bound: 2 * retention }
-}
 
 /// Reads a node's gauges. `clients` may be connected.
 pub fn read(

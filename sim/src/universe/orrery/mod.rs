@@ -5,17 +5,10 @@ mod audit;
 pub(crate) mod caption;
 mod causes;
 mod client;
-pub(crate) mod consistency;
-mod contents;
 mod decisions;
-pub(crate) mod disk;
-pub(crate) mod divergence;
 mod earlier;
-pub(crate) mod encryption;
 pub(crate) mod gauges;
 mod ledger;
-pub(crate) mod locks;
-pub(crate) mod monitor;
 pub(crate) mod node;
 mod packet;
 pub(crate) mod postgres;
@@ -25,7 +18,6 @@ mod stages;
 pub(crate) mod still;
 mod temporary;
 mod witness;
-pub(crate) mod workers;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -38,6 +30,8 @@ use rand_core::Rng as _;
 use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{Activity, Scenario, StorageOptions, Target};
+use sim_harness::checks::locks;
+use sim_harness::{LOG, encryption};
 
 use crate::hardware::disk::{Kind, SimDisk};
 use crate::universe::Universe;
@@ -50,8 +44,6 @@ pub use packet::Packet;
 use postgres::Dialer;
 pub(crate) use witness::OrreryWitness;
 
-/// The path of a node's log.
-pub(crate) const LOG: &str = "raft/log";
 const SNAPSHOT: &str = "raft/snapshot";
 
 pub struct Orrery {
@@ -135,11 +127,7 @@ impl Orrery {
 
     /// Whether faults of this target can damage a file.
     pub fn belongs_to(target: Target, path: &str) -> bool {
-        // A B+ tree has logs of its own. An LSM tree has logs, tables and a manifest.
-        let is_of_store = ["store/log.", "store/wal.", "store/table.", "store/manifest"]
-            .iter()
-            .any(|start| path.starts_with(start) && !path.ends_with(".damaged"));
-        path == Self::path(target) || target == Target::Store && (is_of_store || path == SNAPSHOT)
+        path == Self::path(target) || target == Target::Store && (sim_harness::is_of_store(path) || path == SNAPSHOT)
     }
 
     /// The disk operation with which a node begins an activity, as its kind and its path. `None` if it never does that.

@@ -9,31 +9,32 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use checkers::Violation;
-use checkers::raft::{HardState, Voters};
+use checkers::raft::Voters;
 use engine::disk::AnyDisk;
 use engine::disk::{DeferringDisk, ErrorKind};
 use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready, Retention, Tuning};
-use engine::raft::{self, Entry, Members, Payload, Plan};
+use engine::raft::{self, Entry, Payload, Plan};
 use engine::sql::Locking;
 use engine::sql::types::Dialect;
 use engine::storage;
 use engine_postgres::Response;
 use scenarios::file::MAX_STATEMENT_STEPS;
 use scenarios::{EngineOptions, FaultKind, Scenario};
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::causes::Watch;
-use super::divergence::Listing;
-use super::encryption;
 use super::postgres::{Host, Order, client_of};
 use super::running::{self, Running};
 use super::temporary::NodeFiles;
-use super::{Orrery, Packet, SNAPSHOT, contents, gauges, locks};
+use super::{Orrery, Packet, SNAPSHOT, gauges};
 use crate::hardware::disk::SimDisk;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Address;
 use crate::universe::Death;
 use crate::universe::turn::{Gauge, Input, Output, Repair, Role, Status};
+use sim_harness::checks::divergence::Listing;
+use sim_harness::checks::monitor::{content, hard_state, voters};
+use sim_harness::checks::{consistency, contents, locks};
+use sim_harness::encryption;
 
 /// With a retention up to this, a statement can wait for the next garbage collection before its client gives up.
 const SHORT_RETENTION: u64 = 20;
@@ -241,26 +242,6 @@ fn death(error: Error) -> Death {
         Error::TooOld { .. } => Death::TooOld,
         error => Death::Corruption(error.to_string()),
     }
-}
-
-/// The term of a log entry, and a hash of its content.
-pub(crate) fn content(entry: &Entry) -> (u64, u64) {
-    let hash = match &entry.payload {
-        Payload::Empty => 0,
-        Payload::Command(command) => xxh3_64(command),
-        Payload::Reinstate { node, nonce } => u64::from(*node) ^ nonce.get(),
-        other @ (Payload::Members(_) | Payload::Base(_)) => xxh3_64(format!("{other:?}").as_bytes()),
-    };
-    (entry.term, hash)
-}
-
-pub(crate) fn hard_state(raft::HardState { term, vote, recovering }: raft::HardState) -> HardState {
-    HardState { term, vote: vote.map(usize::from), recovering: recovering.is_some() }
-}
-
-pub(crate) fn voters(members: &Members) -> Voters {
-    let sets = [&members.voters, &members.outgoing].into_iter().filter(|set| !set.is_empty());
-    sets.map(|set| set.iter().map(|&id| usize::from(id)).collect()).collect()
 }
 
 impl OrreryNode {
@@ -523,7 +504,7 @@ impl OrreryNode {
 
     /// Reads all data at the end of a run, and checks what must hold among them. An error says why they cannot be read.
     pub fn check_data(&self) -> Result<Option<Violation>, String> {
-        super::consistency::check(&self.node.machine().store()).map_err(|error| error.to_string())
+        consistency::check(&self.node.machine().store()).map_err(|error| error.to_string())
     }
 
     /// Checks that an operator could make a new node of the files of this one, which must be whole.

@@ -121,6 +121,11 @@ impl Packet {
         }
     }
 
+    /// The message of Raft that the packet is, if it is one.
+    pub fn envelope(&self) -> Option<&raft::Envelope> {
+        if let Self::Peer(Message::Raft(envelope)) = self { Some(envelope) } else { None }
+    }
+
     /// The bytes of a packet between two nodes.
     pub fn encode(&self) -> Vec<u8> {
         let Self::Peer(message) = self else { unreachable!("{self:?} is sent between nodes") };

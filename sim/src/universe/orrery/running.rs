@@ -4,19 +4,16 @@
 //! access to the store, and at the checkpoints of other long work. It goes on in a later turn of the node. In between, the node serves others, applies commits and
 //! collects garbage, as it does beside the threads of a server.
 
-use std::cell::RefCell;
-
-use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult};
 use engine::node::{Done, Job, Replica};
 use engine::sql::executor::Spill;
 use scenarios::{FaultKind, Scenario, WorkloadKind};
+use sim_harness::coroutines::{Interleaved, finish, take_stack};
 
 use super::postgres::Parts;
 use super::temporary::JobFiles;
-use super::workers::Interleaved;
 use crate::hardware::draw::{Dice, below};
-use crate::host::stacks;
+use sim_core::host::stacks;
 
 /// How long an access to the store takes, in nanoseconds. Each statement has one of these. With the longest, a commit
 /// can happen before each access.
@@ -25,20 +22,6 @@ const PACES: [u64; 4] = [50_000, 50_000, 1_000_000, 20_000_000];
 /// Some statements stall at one of their first accesses, like a thread that loses its core, and go on when garbage has been
 /// collected. That is the worst moment for a reader. This many accesses are candidates.
 const STALLS: u64 = 12;
-
-thread_local! {
-    /// The stacks of statements that have ended. A new stack costs more than most statements.
-    static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
-}
-
-pub(crate) fn take_stack(bytes: usize) -> DefaultStack {
-    STACKS.with_borrow_mut(Vec::pop).unwrap_or_else(|| stacks::for_coroutine(bytes))
-}
-
-pub(super) fn keep_stack(stack: DefaultStack) {
-    // After a panic, this can happen while the thread ends, which needs no stack any more.
-    _ = STACKS.try_with(|stacks| stacks.borrow_mut().push(stack));
-}
 
 /// How large the stack of each statement of a universe must be. Only scripts and visitors can have statements of any depth.
 pub(super) fn stack_bytes(scenario: &Scenario) -> usize {
@@ -131,13 +114,4 @@ impl Drop for Running {
             finish(coroutine);
         }
     }
-}
-
-/// The engine catches panics in statements, so the stack cannot be unwound from outside. The statement ends by itself: its
-/// node is gone, which has cancelled it.
-pub(crate) fn finish<Yield, Return>(mut coroutine: Coroutine<(), Yield, Return>) {
-    while !coroutine.done() {
-        coroutine.resume(());
-    }
-    keep_stack(coroutine.into_stack());
 }

@@ -16,7 +16,6 @@ mod queries;
 mod reign;
 mod replica;
 mod rules;
-mod steps;
 mod tables;
 mod times;
 mod unlisted;

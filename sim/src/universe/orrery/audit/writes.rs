@@ -8,8 +8,8 @@ use engine::mvcc::{Isolation, Txn, View};
 use engine::node::protocol::{Body, Reply, ReplyBody, Request};
 use engine::sql::{self, Options, Output};
 
-use super::super::contents::lines;
 use super::{Mistake, Replica, places};
+use sim_harness::checks::contents::lines;
 
 #[derive(Default)]
 pub struct Writes {

@@ -1,0 +1,58 @@
+//! Checks what the database does by itself after a commit.
+
+use std::time::Duration;
+
+use engine::database::Session;
+use engine::sql::Failure;
+use engine::sql::executor::Clock;
+use sim_core::tasks;
+
+use super::{Database, Run, Store};
+use crate::audit;
+use crate::ledger::broken;
+
+impl Run {
+    pub(super) fn clock(&self) -> Option<Clock> {
+        let clock: Clock = || Duration::from_nanos(tasks::now_ns());
+        self.options.checkpoint_interval_ms.map(|_| clock)
+    }
+
+    pub(super) fn checkpoint_interval(&self) -> Option<Duration> {
+        self.options.checkpoint_interval_ms.map(|ms| Duration::from_millis(ms.into()))
+    }
+
+    /// The write-ahead logs of the store.
+    pub(super) fn logs(&self) -> Vec<String> {
+        let paths = self.schedule.disk().files().into_iter().map(|(path, _)| path);
+        paths.filter(|path| path.contains("/log.") || path.contains("/wal.")).collect()
+    }
+
+    pub(super) fn expect_upkeep(
+        &self,
+        database: &Database,
+        session: &mut Session<Store>,
+        id: u64,
+    ) -> Result<(), Failure> {
+        // Another thread could take the work over, and finish it later.
+        let is_alone = self.running.get() == 1;
+        let rows = u64::from(self.options.analyze_rows.unwrap_or(0)) + 1;
+        let old_logs = self.logs();
+        database.checkpoint_every(self.checkpoint_interval().map(|_| Duration::ZERO))?;
+        let loaded = session.execute(&format!("CREATE TABLE loaded_{id} AS SELECT * FROM generate_series(1, {rows})"));
+        database.checkpoint_every(self.checkpoint_interval())?;
+        loaded?;
+        let has_fault = self.machine.has_failed() || self.machine.is_short_of_space() || self.schedule.was_full.get();
+        if is_alone && !has_fault {
+            if self.checkpoint_interval().is_some()
+                && let Some(log) = self.logs().iter().find(|log| old_logs.contains(log))
+            {
+                self.report(broken("files", "log-kept", format!("{log} has outlived the checkpoint interval")));
+            }
+            let find = format!("SELECT 1, 1 FROM pg_class WHERE relname = 'loaded_{id}' AND reltuples = {rows}");
+            if self.options.analyze_rows.is_some() && audit::results(session, &find)?[0].is_empty() {
+                self.report(broken("upkeep", "no-statistics", format!("a table of {rows} new rows has no statistics")));
+            }
+        }
+        session.execute(&format!("DROP TABLE loaded_{id}")).map(drop)
+    }
+}

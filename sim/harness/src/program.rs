@@ -1,0 +1,65 @@
+//! Makes a system a subject of the command line, and a small program of its own.
+
+use std::process::ExitCode;
+
+use sim_core::System;
+use sim_core::command::{Adapter, Branching, CommandLine, Flag, Subjects};
+use sim_hardware::faults::FaultName;
+
+use crate::{Overrides, logging, story};
+
+/// Makes a subject of a system with these faults. Its story explains its runs.
+pub fn adapter<S: System<Overrides = Overrides>>(
+    about: &'static str,
+    faults: Vec<FaultName>,
+    branching: Branching<S>,
+) -> Adapter<S> {
+    let mut adapter = Adapter::new(about, &[Flag::Ops], faults, Overrides::of, branching);
+    adapter.show = |scenario| story::show(&story::Run::of::<S>(scenario));
+    adapter.shrinks_in_workers = true;
+    adapter.instrumented()
+}
+
+/// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
+/// no suspect.
+pub fn is_of_orrery(path: &str) -> bool {
+    let observes =
+        ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
+    (path.starts_with("engine") || path.starts_with("server::")) && !observes
+}
+
+/// Defines `main`, for a program with the one subject that an [`adapter`] gives.
+#[macro_export]
+macro_rules! program {
+    ($adapter:expr) => {
+        #[global_allocator]
+        static ALLOCATOR: $crate::Allocator = $crate::Allocator;
+
+        // A revision would make each edit anywhere compile this crate again.
+        $crate::declare_program!("unknown");
+
+        fn main() -> std::process::ExitCode {
+            $crate::main(env!("CARGO_PKG_NAME"), $crate::Subjects::new($adapter))
+        }
+    };
+}
+
+/// Tells the core the revision of this program, and the package that `cargo run` starts.
+#[macro_export]
+macro_rules! declare_program {
+    ($revision:expr) => {
+        #[allow(unsafe_code, reason = "a static is placed in a named section; nothing is called or dereferenced")]
+        #[$crate::linkme::distributed_slice($crate::DECLARED)]
+        #[linkme(crate = $crate::linkme)]
+        static PROGRAM: $crate::Program =
+            $crate::Program { revision: $revision, command: concat!("cargo run -p ", env!("CARGO_PKG_NAME"), " --") };
+    };
+}
+
+#[doc(hidden)]
+pub fn main(name: &'static str, subjects: Subjects) -> ExitCode {
+    let about = "Plays the universes of one system of Orrery. The program `sim` has all systems, and further commands";
+    let mut line = CommandLine::new(clap::Command::new(name).about(about), subjects);
+    line.start_log = logging::init;
+    line.main()
+}

@@ -1,0 +1,114 @@
+//! What has happened in a run: its digest, its counts, its story, and the first violation.
+
+use std::cell::{Cell, RefCell, RefMut};
+use std::collections::BTreeMap;
+
+use sim_core::odds::Fork;
+use sim_core::overlaps::Overlaps;
+use sim_core::report::{Counts, Report};
+use sim_core::{Played, Purpose};
+use sim_hardware::draw::{Dice, below};
+use tokio::sync::Notify;
+
+use super::network::elapsed;
+use super::{Servers, System as _};
+use sim_core::verdict::Finding;
+use sim_core::verdict::Verdict;
+
+pub struct Record {
+    /// Its time is that of the last event, which is also known after a panic has ended the runtime.
+    events: RefCell<sim_core::record::Record>,
+    /// How many comparisons each checker has made.
+    checks: RefCell<BTreeMap<&'static str, u64>>,
+    violation: RefCell<Option<Verdict>>,
+    has_violation: Notify,
+    pub overlaps: Overlaps,
+    /// Whether a fault or a trial has begun.
+    was_disturbed: Cell<bool>,
+}
+
+/// The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
+pub(super) fn skip_random_numbers(dice: &mut Dice) {
+    for _ in 0..=below(dice, 10_000) {
+        madsim::rand::random::<u64>();
+    }
+}
+
+impl Record {
+    pub fn new(purpose: Purpose, fork: Option<Fork>) -> Self {
+        Self {
+            events: RefCell::new(sim_core::record::Record::new(purpose, fork)),
+            checks: RefCell::default(),
+            violation: RefCell::default(),
+            has_violation: Notify::new(),
+            overlaps: Overlaps::default(),
+            was_disturbed: Cell::new(false),
+        }
+    }
+
+    /// Adds an event to the digest and to the story.
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
+    pub fn note(&self, text: String) {
+        let mut events = self.events.borrow_mut();
+        events.now_ns = elapsed().as_nanos() as u64;
+        events.event(format_args!("{text}"));
+        tracing::info!(at = ?elapsed(), "{text}");
+        if let Some(dice) = events.fork_if_due() {
+            skip_random_numbers(dice);
+        }
+    }
+
+    pub fn disturb(&self) {
+        self.was_disturbed.set(true);
+    }
+
+    pub fn was_disturbed(&self) -> bool {
+        self.was_disturbed.get()
+    }
+
+    pub fn keeps_fault(&self) -> bool {
+        self.events.borrow_mut().keeps_fault()
+    }
+
+    pub fn counts(&self) -> RefMut<'_, Counts> {
+        RefMut::map(self.events.borrow_mut(), |events| &mut events.counts)
+    }
+
+    pub fn count_fault(&self, name: &str) {
+        self.events.borrow_mut().count_fault(name, 1);
+    }
+
+    pub fn compared(&self, checker: &'static str, count: u64) {
+        *self.checks.borrow_mut().entry(checker).or_default() += count;
+    }
+
+    /// A finding that is made now.
+    pub fn finding(&self, checker: &str, anomaly: &str, message: String) -> Finding {
+        self.events.borrow().finding(checker, anomaly, message)
+    }
+
+    /// Ends the run from a task in the background, unless an earlier violation has.
+    pub fn fail(&self, verdict: Verdict) {
+        self.violation.borrow_mut().get_or_insert(verdict);
+        self.has_violation.notify_one();
+    }
+
+    /// Waits for [`Record::fail`].
+    pub async fn violation(&self) -> Verdict {
+        self.has_violation.notified().await;
+        self.violation.take().expect("it is set before the notification")
+    }
+
+    pub fn sum_up(&self, seed: u64, outcome: Verdict) -> Played<()> {
+        self.events.borrow_mut().sum_up(Report {
+            outcome,
+            checks: self.checks.take().into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
+            probes: engine::probe::counts()
+                .into_iter()
+                .map(|(name, hits)| (name.to_string(), hits))
+                .chain(self.overlaps.counts())
+                .collect(),
+            ..Report::new(seed, Servers::NAME)
+        })
+    }
+}

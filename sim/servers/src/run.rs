@@ -1,0 +1,200 @@
+//! Plays a scenario of servers from its beginning to its end.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use madsim::runtime::Runtime;
+use madsim::time::sleep;
+use server::MemberState;
+use sim_core::{Played, Purpose, isolation};
+use tokio::sync::oneshot;
+
+use super::branch::allowing_crash;
+use super::machines::{Machine, OUTSIDE, World, spawn_on};
+use super::network::ip_of;
+use super::record::Record;
+use super::sql::Connection;
+use super::{Scenario, Trial, life_cycle};
+use crate::mixed::Failure;
+use crate::mixed::Mix;
+use sim_core::host::stacks;
+use sim_core::host::thread_cpu_us;
+use sim_core::verdict::Finding;
+use sim_core::verdict::Verdict;
+
+/// The time for a healthy cluster to agree on its members and its leader, in seconds. A new node may have to try twice.
+const SETTLE_SECONDS: u64 = 45;
+
+pub fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+    isolation::on_new_thread(stacks::ANY_STATEMENT, || {
+        let (start_us, record) = (thread_cpu_us(), Rc::new(Record::new(purpose, scenario.fork)));
+        let outcome = isolation::catch(|| simulate(scenario, &record))
+            .unwrap_or_else(|panic| Verdict::Panic(record.finding("engine", "panic", panic)));
+        let mut played = record.sum_up(scenario.seed, outcome);
+        played.report.cpu_us = thread_cpu_us() - start_us;
+        played
+    })
+}
+
+fn simulate(scenario: &Scenario, record: &Rc<Record>) -> Verdict {
+    scenario.environment.install();
+    let mut config = madsim::Config::default();
+    config.net.send_latency = Duration::from_micros(50)..Duration::from_micros(scenario.latency_us.into());
+    let runtime = Runtime::with_seed_and_config(scenario.seed, config);
+    let outside = runtime.create_node().ip(ip_of(OUTSIDE)).build();
+    let world = Rc::new(World::new(scenario.clone(), Rc::clone(record)));
+    runtime.block_on(async {
+        let (verdict, judged) = oneshot::channel();
+        spawn_on(&outside, async move {
+            let outcome = tokio::select! {
+                biased;
+                violation = world.record.violation() => violation,
+                result = direct(&world) => result.err().unwrap_or(Verdict::Pass),
+            };
+            // A process frees what it holds only when its tasks are dropped.
+            world.end();
+            sleep(Duration::ZERO).await;
+            verdict.send(outcome).expect("the run waits for it");
+        });
+        judged.await.expect("the outside is never killed")
+    })
+}
+
+async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
+    let work = world.scenario.work();
+    let mix = Mix::new(world, &work, world.scenario.shape());
+    let founder = world.add_machine(false);
+    world.start(&founder);
+    settle(world).await?;
+    set_up(world, &mix, &founder).await.map_err(|failure| {
+        world.violation(Verdict::Liveness, "recovery", "setup", format!("a single node takes no tables: {failure}"))
+    })?;
+    if world.scenario.trials.contains(&Trial::FailedJoin) {
+        Trial::FailedJoin.judge(world, life_cycle::failed_join(world, &founder).await)?;
+    }
+    for _ in 1..world.scenario.nodes {
+        world.start(&world.add_machine(false));
+    }
+    settle(world).await?;
+    allowing_crash(world, disturb(world, &mix)).await;
+    recover(world, async |connection| mix.audit(Box::new(connection)).await).await?;
+    world.judge_overdue().await?;
+    judge(world, &mix)?;
+    for trial in &world.scenario.trials {
+        world.record.disturb();
+        trial.hold(world).await?;
+        recover(world, async |connection| mix.write_and_read(Box::new(connection)).await).await?;
+    }
+    judge(world, &mix)?;
+    world.judge_at_rest().await
+}
+
+async fn set_up(world: &World, mix: &Mix<'_>, founder: &Machine) -> Result<(), Failure> {
+    let mut connection = Connection::open(world, founder).await?;
+    connection.query("CREATE TABLE trials (k int PRIMARY KEY, v text); INSERT INTO trials VALUES (0, '')").await?;
+    mix.set_up(&mut connection).await
+}
+
+fn judge(world: &World, mix: &Mix<'_>) -> Result<(), Verdict> {
+    match mix.judge() {
+        checkers::Verdict::Pass { comparisons } => {
+            world.record.compared("lists", comparisons);
+            Ok(())
+        }
+        checkers::Verdict::Fail(violation) => {
+            let finding = world.record.finding("lists", &violation.anomaly, violation.message);
+            Err(Verdict::Safety(Finding { evidence: violation.evidence, ..finding }))
+        }
+        checkers::Verdict::GaveUp { reason, .. } => Err(world.violation(Verdict::GaveUp, "lists", "budget", reason)),
+    }
+}
+
+/// Runs the clients and the faults, until all of them have ended.
+async fn disturb(world: &Rc<World>, mix: &Mix<'_>) {
+    let steps = &world.scenario.steps;
+    let duration = Duration::from_millis(1_000 + steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>());
+    let faults = async {
+        let mut begun = Vec::new();
+        for step in steps {
+            sleep(Duration::from_millis(step.after_ms.into())).await;
+            if world.record.keeps_fault() {
+                world.record.disturb();
+                begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
+            }
+        }
+        // An order can wait for a server that no fault starts again.
+        for fault in begun {
+            let end = world.within(u64::from(u16::MAX), async || {
+                world.members().iter().filter(|_| fault.is_finished()).for_each(|machine| world.start(machine));
+                fault.is_finished()
+            });
+            assert!(end.await, "each fault ends");
+        }
+    };
+    futures_util::future::join(mix.run(duration), faults).await;
+}
+
+/// Ends all faults. Then each node must serve this client.
+async fn recover<'w>(
+    world: &'w Rc<World>,
+    client: impl AsyncFn(Connection<'w>) -> Result<(), Failure>,
+) -> Result<(), Verdict> {
+    world.record.note("the faults have ended".into());
+    world.heal();
+    let mut last = String::new();
+    let serves = async || {
+        if settle(world).await.is_err() {
+            return true;
+        }
+        for machine in world.members() {
+            let visit = async { client(Connection::open(world, &machine).await?).await };
+            if let Err(failure) = visit.await {
+                last = format!("m{} still answers {failure}", machine.number);
+                return false;
+            }
+        }
+        true
+    };
+    if !world.within(SETTLE_SECONDS, serves).await {
+        return Err(world.violation(Verdict::Liveness, "recovery", "unavailable", last));
+    }
+    settle(world).await
+}
+
+/// Starts the servers that are down. Waits until all are voters, and know each other and the same leader.
+pub async fn settle(world: &Rc<World>) -> Result<(), Verdict> {
+    let mut obstacle = None;
+    let is_settled = async || {
+        world.members().iter().for_each(|machine| world.start(machine));
+        obstacle = find_obstacle(world).await;
+        obstacle.is_none()
+    };
+    world.within(SETTLE_SECONDS, is_settled).await;
+    world.record.compared("recovery", 1);
+    obstacle.map_or(Ok(()), |obstacle| {
+        let message = format!("{SETTLE_SECONDS} s after the last fault, {obstacle}");
+        Err(world.violation(Verdict::Liveness, "recovery", "unsettled", message))
+    })
+}
+
+async fn find_obstacle(world: &World) -> Option<String> {
+    let members = world.members();
+    if let Some(machine) = members.iter().find(|machine| !machine.is_ready()) {
+        return Some(format!("m{} is not ready", machine.number));
+    }
+    let ids: BTreeSet<u8> = members.iter().filter_map(|machine| machine.id.get()).collect();
+    let mut leaders = BTreeSet::new();
+    for machine in &members {
+        let Some(status) = world.status(machine).await else {
+            return Some(format!("m{} does not tell its status", machine.number));
+        };
+        let is_sound = |member: &&server::Member| member.state == MemberState::Voter && member.is_connected;
+        let sound: BTreeSet<u8> = status.members.iter().filter(is_sound).map(|member| member.id).collect();
+        leaders.insert(status.leader);
+        if !status.is_ready || sound != ids || status.members.len() > ids.len() || leaders.len() > 1 {
+            return Some(format!("the nodes are {ids:?}, but m{} says {status:?}", machine.number));
+        }
+    }
+    None
+}
