@@ -9,6 +9,8 @@
 
 use std::collections::BTreeMap;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use super::assemble::{Draft, Vocabulary};
 use super::json::{self, Values};
 use super::jsonl::{TransactionEvent, transaction_event};
@@ -75,8 +77,9 @@ impl Ids {
 
 /// Whether a source that begins with `start` can be read line by line. All others must be read whole, see [`values`].
 pub fn is_by_line(start: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(start);
-    !text::is_utf16(start) && !text::has_old_lines(&text) && json::is_by_line(text.trim_start_matches('\u{feff}'))
+    // `start` may end within a character. Reading the lines finds malformed text.
+    let (text, encoding, _) = UTF_8.decode(start);
+    encoding == UTF_8 && !text::has_old_lines(&text) && json::is_by_line(&text)
 }
 
 /// Whether a line is blank or a comment.
@@ -137,12 +140,14 @@ impl Stream {
     /// If the value is malformed or contradicts earlier ones.
     pub fn read_at(&mut self, line: usize, bytes: &[u8]) -> Result<Event, HistoryError> {
         self.line = line;
-        let Ok(text) = std::str::from_utf8(bytes) else { return wrong(line, "this is not UTF-8 text") };
-        let text = if line == 1 { text.strip_prefix('\u{feff}').unwrap_or(text) } else { text };
+        let decode = if line == 1 { Encoding::decode_with_bom_removal } else { Encoding::decode_without_bom_handling };
+        let (text, false) = decode(UTF_8, bytes) else {
+            return wrong(line, "this is not UTF-8 text: write the history as UTF-8");
+        };
         if text.trim().is_empty() {
             return wrong(line, "the line is empty");
         }
-        let event = transaction_event(text, line, &mut self.clock).and_then(|event| match event {
+        let event = transaction_event(&text, line, &mut self.clock).and_then(|event| match event {
             TransactionEvent::Invoked { id, time } => {
                 self.passes(time, "invoked")?;
                 if !self.ids.insert(id) {

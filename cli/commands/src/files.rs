@@ -15,6 +15,8 @@ use std::sync::{Mutex, PoisonError};
 use rustix::fs::Access;
 use tempfile::{Builder, NamedTempFile};
 
+use crate::text;
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("cannot read {}: {reason}", path.display())]
@@ -163,6 +165,12 @@ pub fn list(directory: &Path) -> Result<Vec<PathBuf>, Error> {
 pub fn read(path: &Path) -> Result<Vec<u8>, Error> {
     INPUTS.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
     fs::read(path).map_err(unreadable(path))
+}
+
+/// Like [`read`], and [decodes](text::decode) the content.
+pub fn read_text(path: &Path) -> Result<String, Error> {
+    let malformed = |error| unreadable(path)(io::Error::new(ErrorKind::InvalidData, error));
+    text::decode(&read(path)?).map(String::from).map_err(malformed)
 }
 
 /// Writes a temporary file in the same directory and renames it over the old one.

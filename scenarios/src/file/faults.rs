@@ -164,7 +164,7 @@ pub fn parse_fault(origin: &str, line: &str, scenario: &Scenario) -> Result<Faul
         let [table] = tables[..] else { return Err(Flaw::new(0, "this is no single fault", "write it in one line")) };
         read(&Table::new(0, table, &keys(), &[])?, &bounds)
     };
-    let source = Source::of_file(origin, line.as_bytes());
+    let source = Source::of_text(origin, line);
     parse().map_err(|flaw| source.mistake(Flaw { at: flaw.at.saturating_sub(OPENING.len()), ..flaw }))
 }
 

@@ -44,7 +44,7 @@ impl ScenarioFile {
     /// Reads the content of the file at `path`, runs its setup, and checks its scripts and invariants. `open` gets the name of
     /// each further file. It returns the path and the content of that file, or why it cannot be read.
     pub fn read(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
-        let file = Reader { source: &Source::of_file(path, content), open, allows_commands: false }.read()?;
+        let file = Reader { source: &Source::of_file(path, content)?, open, allows_commands: false }.read()?;
         file.application.load()?;
         Ok(file)
     }
@@ -52,7 +52,7 @@ impl ScenarioFile {
     /// Like [`read`](Self::read), for a real server, which alone decides what SQL is valid. The file may have
     /// [commands](Self::commands).
     pub fn read_for_server(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
-        Reader { source: &Source::of_file(path, content), open, allows_commands: true }.read()
+        Reader { source: &Source::of_file(path, content)?, open, allows_commands: true }.read()
     }
 }
 
@@ -193,7 +193,9 @@ impl Reader<'_> {
         if content.starts_with(b"PGDMP") || content.starts_with(&[0x1f, 0x8b]) {
             return Err(item.flaw(format!("{path} is an archive, and no SQL"), "write it with pg_dump --format plain"));
         }
-        Ok(Source::of_file(&path, &content))
+        Source::of_file(&path, &content).map_err(|Mistake { line, message, .. }| {
+            item.flaw(format!("{path}:{line}: {message}"), "save it as UTF-8, or write it with pg_dump --encoding UTF8")
+        })
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use encoding_rs::{Encoding, WINDOWS_1252};
+use commands::text::{self, Malformed};
 use engine::sql;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -105,17 +105,18 @@ fn offset_of(text: &str, (line, column): (u64, u64)) -> usize {
 }
 
 impl Source {
-    /// A whole file. A byte-order mark or a `client_encoding` of `pg_dump` names its encoding. Any other file is UTF-8 if it
-    /// can be, and else Windows-1252.
-    pub fn of_file(file: &str, bytes: &[u8]) -> Self {
-        let mut text = match str::from_utf8(bytes) {
-            Ok(text) => text.strip_prefix('\u{feff}').unwrap_or(text).to_owned(),
-            Err(_) => declared_encoding(bytes).unwrap_or(WINDOWS_1252).decode(bytes).0.into_owned(),
-        };
+    /// A whole file, in UTF-8 or in UTF-16 with a byte-order mark.
+    pub fn of_file(file: &str, bytes: &[u8]) -> Result<Self, Mistake> {
+        text::decode(bytes).map(|text| Self::of_text(file, &text)).map_err(|error| {
+            let before = Self::of_text(file, &error.before);
+            before.mistake(Flaw::new(before.text.len(), error.problem(), Malformed::REMEDY))
+        })
+    }
+
+    pub fn of_text(file: &str, text: &str) -> Self {
         // If only some lines end like this, their carriage returns are data.
-        if text.matches("\r\n").count() == text.matches('\n').count() {
-            text = text.replace("\r\n", "\n");
-        }
+        let is_windows = text.matches("\r\n").count() == text.matches('\n').count();
+        let text = if is_windows { text.replace("\r\n", "\n") } else { text.to_owned() };
         Self { file: file.to_owned(), line: 1, column: 1, has_escapes: false, text }
     }
 
@@ -147,13 +148,6 @@ impl Source {
     }
 }
 
-fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
-    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_096)]).to_lowercase();
-    let name = head.split_once("client_encoding = '")?.1.split_once('\'')?.0;
-    let label = name.replace("latin9", "iso-8859-15").replace("win", "windows-").replace('_', "-");
-    Encoding::for_label(label.as_bytes())
-}
-
 impl fmt::Display for Mistake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { file, line, column, message, suggestion, excerpt } = self;
@@ -168,16 +162,17 @@ mod tests {
     #[test]
     fn a_file_reads_the_same_in_each_encoding() {
         let utf16: Vec<u8> = "\u{feff}é\r\n2".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in ["é\n2".as_bytes(), "\u{feff}é\r\n2".as_bytes(), b"\xe9\n2", &utf16] {
-            assert_eq!(Source::of_file("a", bytes).text, "é\n2");
+        for bytes in ["é\n2".as_bytes(), "\u{feff}é\r\n2".as_bytes(), &utf16] {
+            assert_eq!(Source::of_file("a", bytes).unwrap().text, "é\n2");
         }
-        assert!(Source::of_file("a", b"SET client_encoding = 'WIN1251';\xe9").text.ends_with('й'));
-        assert_eq!(Source::of_file("a", b"'\r\n'\n").text, "'\r\n'\n");
+        let mistake = Source::of_file("a", b"1\r\nK\xf6ln").unwrap_err();
+        assert_eq!((mistake.line, mistake.column, mistake.message.as_str()), (2, 2, "the text is not UTF-8"));
+        assert_eq!(Source::of_text("a", "'\r\n'\n").text, "'\r\n'\n");
     }
 
     #[test]
     fn a_place_counts_from_the_beginning_of_the_text() {
-        let source = Source { line: 7, column: 10, ..Source::of_file("a", "äb\ncd".as_bytes()) };
+        let source = Source { line: 7, column: 10, ..Source::of_text("a", "äb\ncd") };
         assert_eq!([0, 2, 5].map(|at| source.place(at)), [(7, 10), (7, 11), (8, 2)]);
         assert_eq!(Source { has_escapes: true, ..source }.place(5), (7, 10));
     }

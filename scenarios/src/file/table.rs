@@ -18,7 +18,7 @@ pub fn read<T>(
     known: &[&str],
     read: impl FnOnce(&Table<'_>) -> Result<T, Flaw>,
 ) -> Result<T, Mistake> {
-    let source = Source::of_file(path, content);
+    let source = Source::of_file(path, content)?;
     let document = DeTable::parse(&source.text).map_err(|error| syntax_error(&error));
     document
         .and_then(|document| read(&Table::new(0, document.get_ref(), known, known)?))
@@ -27,7 +27,7 @@ pub fn read<T>(
 
 /// The keys at the top of a file, as far as it can be parsed.
 pub fn top_keys(content: &[u8]) -> Vec<String> {
-    let source = Source::of_file("", content);
+    let Ok(source) = Source::of_file("", content) else { return Vec::new() };
     DeTable::parse_recoverable(&source.text).0.get_ref().keys().map(|key| key.get_ref().to_string()).collect()
 }
 

@@ -91,15 +91,17 @@ fn a_mistake_in_a_script_has_its_place_and_a_suggestion() {
 
 #[test]
 fn a_dump_with_copy_is_a_setup() {
-    let dump = b"--\r\n\\restrict abc\r\nSET client_encoding = 'LATIN1';\r\nSELECT pg_catalog.set_config('search_path', '', false);\r\n\
-                 CREATE TABLE public.towns (id serial, name text);\r\nCOPY public.towns (name) FROM stdin;\r\nK\xf6ln; 'a\r\n\\N\r\n\\.\r\n\
+    let dump = "--\r\n\\restrict abc\r\nSET client_encoding = 'LATIN1';\r\nSELECT pg_catalog.set_config('search_path', '', false);\r\n\
+                 CREATE TABLE public.towns (id serial, name text);\r\nCOPY public.towns (name) FROM stdin;\r\nKöln; 'a\r\n\\N\r\n\\.\r\n\
                  INSERT INTO public.towns (name) VALUES ('Ulm')";
-    let scenario = draw(read(format!("setup_files = 'dump.sql'\n{TRANSACTION}"), dump).unwrap(), 1);
+    let scenario = draw(read(format!("setup_files = 'dump.sql'\n{TRANSACTION}"), dump.as_bytes()).unwrap(), 1);
     let towns = Replica::of(&scenario).query("SELECT id || coalesce(name, '-') FROM towns ORDER BY id", 0).unwrap();
     assert_eq!(towns.rows, ["1Köln; 'a", "2-", "3Ulm"].map(|town| [Some(town.to_owned())]));
     let mistake =
         read(format!("setup_files = 'dump.sql'\n{TRANSACTION}"), b"\n\nCREATE TABLE a (b nothing);").unwrap_err();
     assert_eq!((mistake.file.as_str(), mistake.line), ("dump.sql", 3));
+    let mistake = read(format!("setup_files = 'dump.sql'\n{TRANSACTION}"), b"\n-- K\xf6ln").unwrap_err();
+    assert_eq!(mistake.message, "dump.sql:2: the text is not UTF-8");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use commands::text::{self, Malformed};
 use engine::disk::{Disk as _, File as _, OsDisk};
 use toml::de::{DeTable, DeValue};
 
@@ -27,13 +28,13 @@ pub(super) fn read(path: &Path) -> Result<Vec<Assignment>, Error> {
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Assignment>, Error> {
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let text = &*text::decode(bytes).map_err(|error| {
+        Error::wrong(&Origin::File { path: path.into(), line: error.line() }, error.problem(), Malformed::REMEDY)
+    })?;
     let at = |offset: usize| Origin::File {
         path: path.into(),
-        line: bytes[..offset.min(bytes.len())].split(|byte| *byte == b'\n').count(),
+        line: text[..text.floor_char_boundary(offset)].split('\n').count(),
     };
-    let text = str::from_utf8(bytes)
-        .map_err(|error| Error::wrong(&at(error.valid_up_to()), "the text is not UTF-8", "save the file as UTF-8"))?;
     let table = DeTable::parse(text).map_err(|error| {
         let hint = r#"give each setting once, as in pool_size = "64MB", with all but numbers in quotes"#;
         Error::wrong(&at(error.span().map_or(0, |span| span.start)), error.message().trim_end(), hint)

@@ -14,25 +14,24 @@ pub const UNNAMED: &str = "cluster";
 #[derive(Debug)]
 pub struct Saved {
     path: PathBuf,
-    bytes: Vec<u8>,
+    text: String,
 }
 
 impl Saved {
     pub fn read(path: &Path) -> Result<Self, files::Error> {
-        Ok(Self { path: path.into(), bytes: files::read(path)? })
+        Ok(Self { path: path.into(), text: files::read_text(path)? })
     }
 
     pub(crate) fn in_memory(json: &str) -> Self {
-        Self { path: "(in memory)".into(), bytes: json.into() }
+        Self { path: "(in memory)".into(), text: json.into() }
     }
 
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The content, without the byte order mark that some editors put before JSON.
     pub fn json(&self) -> &[u8] {
-        self.bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.bytes)
+        self.text.as_bytes()
     }
 
     /// The name of its system. A malformed file names none, and parsing it tells what is wrong.

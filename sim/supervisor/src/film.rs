@@ -13,6 +13,7 @@ use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 
+use commands::text;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::error::{Context, Error};
@@ -48,21 +49,22 @@ impl Film {
 
 /// Whether a file is the film of a program.
 pub fn is_film(path: &Path) -> bool {
-    let mut start = [0; 32];
+    let mut start = [0; 64];
     // A look into a pipe would take its start away.
     path.is_file()
         && std::fs::File::open(path).and_then(|mut file| file.read(&mut start)).is_ok()
-        && has_header(&String::from_utf8_lossy(&start))
+        && has_header(&text::decode(&start).unwrap_or_else(|error| error.before.into()))
 }
 
 fn has_header(text: &str) -> bool {
-    text.trim_start_matches('\u{feff}').lines().next() == Some(HEADER)
+    text.lines().next() == Some(HEADER)
 }
 
 /// Compares two films. Returns the text for people, and whether they are the same.
 pub fn diff(left: &Path, right: &Path) -> Result<(String, bool), Error> {
     let [left, right] = [left, right].map(|path| {
-        let text = std::fs::read_to_string(path).doing(format_args!("read {}", path.display()))?;
+        let bytes = std::fs::read(path).doing(format_args!("read {}", path.display()))?;
+        let text = text::decode(&bytes).doing(format_args!("read {}", path.display()))?.into_owned();
         let wrong =
             || Error::Usage(format!("{} is no film of a program: `sim exec --film` writes one", path.display()));
         has_header(&text).then_some(text).ok_or_else(wrong)

@@ -129,7 +129,7 @@ fn bad_traces_are_refused() {
     let name = write("empty.json", "");
     refused(&["replay", &name], &["empty.json", "not a trace"]);
     let name = write("binary.json", [0xff, 0xfe, 0x00]);
-    refused(&["replay", &name], &["binary.json", "not a trace"]);
+    refused(&["replay", &name], &["binary.json", "line 1", "save the file as UTF-8"]);
     let name = write("field.json", good.replacen("\"seed\"", "\"sead\"", 1));
     refused(&["replay", &name], &["field.json", "sead"]);
     let name = write("newer.json", good.replacen("\"format\": 3", "\"format\": 999", 1));

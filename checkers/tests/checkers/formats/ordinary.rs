@@ -166,8 +166,6 @@ fn saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("with a mark", marked.clone().into_bytes()),
         ("UTF-16, little end first", utf16(&marked, u16::to_le_bytes)),
         ("UTF-16, big end first", utf16(&marked, u16::to_be_bytes)),
-        ("UTF-16 without a mark", utf16(text, u16::to_le_bytes)),
-        ("UTF-16 without a mark, big end first", utf16(text, u16::to_be_bytes)),
         ("with ends of lines of Windows", text.replace('\n', "\r\n").into_bytes()),
         ("with ends of lines of old Macs", text.replace('\n', "\r").into_bytes()),
         ("with lines that are blank", format!("{}\n \n\n", text.replace('\n', "\n\n")).into_bytes()),
@@ -197,9 +195,10 @@ fn a_file_says_the_same_however_it_is_saved() {
         }
     }
     let error = read(b"\xff\xfe{\0\"\0\x00\xd8\n\0", None).unwrap_err();
-    assert!(error.reason.contains("neither UTF-8 nor UTF-16"), "{error}");
+    assert!(error.reason.contains("not UTF-16LE text"), "{error}");
     let error = read(b"\xff\xfe{\0\"\0\n\0 ", None).unwrap_err();
-    assert!(error.line == 2 && error.reason.contains("in the middle of a UTF-16 character"), "{error}");
+    assert!(error.line == 2 && error.reason.contains("not UTF-16LE text"), "{error}");
+    assert_eq!(read(b"\xef\xbf\xbd\n\xe9\n", None).unwrap_err().line, 2, "line 1 has a replacement character");
     let error = read(
         format!("{WRITE}\n").replace('x', "é").chars().map(|sign| sign as u8).collect::<Vec<_>>().as_slice(),
         None,

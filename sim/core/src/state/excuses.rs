@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use commands::files;
 
 use super::group::Group;
@@ -25,10 +25,9 @@ struct Excuse {
 impl Excuses {
     pub fn read(path: Option<&Path>) -> anyhow::Result<Self> {
         let Some(path) = path else { return Ok(Self::default()) };
-        let text = String::from_utf8(files::read(path)?)
-            .with_context(|| format!("{} is not text in UTF-8", path.display()))?;
+        let text = files::read_text(path)?;
         let mut excuses = Vec::new();
-        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+        for (number, line) in (1..).zip(text.lines().map(str::trim)) {
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }

@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
 fn debug(Arguments { path, command, script, json }: &Arguments) -> anyhow::Result<u8> {
     let is_person = command.is_empty() && script.is_none() && io::stdin().is_terminal();
     let (origin, input): (String, Box<dyn BufRead>) = match script {
-        Some(script) => (script.display().to_string(), Box::new(io::Cursor::new(files::read(script)?))),
+        Some(script) => (script.display().to_string(), Box::new(io::Cursor::new(files::read_text(script)?))),
         None if command.is_empty() => ("the input".to_owned(), Box::new(io::stdin().lock())),
         None => {
             let lines: Vec<String> = command.iter().map(|command| command.replace('\n', " ")).collect();
@@ -61,8 +61,15 @@ fn debug(Arguments { path, command, script, json }: &Arguments) -> anyhow::Resul
     prompt(&session)?;
     for (number, line) in (1..).zip(input.split(b'\n')) {
         let line = line.with_context(|| format!("cannot read {origin}"))?;
-        let line = String::from_utf8_lossy(&line);
-        let line = line.trim_start_matches('\u{feff}').trim();
+        let line = match commands::text::decode(&line) {
+            Ok(line) => line,
+            Err(error) if is_person => {
+                eprintln!("{}: type the command again", error.problem());
+                "".into()
+            }
+            Err(error) => bail!("{origin}, line {number}: {}: write the commands in UTF-8", error.problem()),
+        };
+        let line = line.trim();
         if !line.is_empty() && !line.starts_with('#') {
             match Command::parse(line).and_then(|command| session.obey(command)) {
                 Ok(None) => return Ok(0),

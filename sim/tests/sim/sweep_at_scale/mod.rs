@@ -399,7 +399,7 @@ fn malformed_results_are_refused_with_the_place() {
     place.write("empty.json", "");
     place.refused(&["merge", "empty.json"], &["empty.json", "does not hold the results"]);
     place.write("binary.json", [0xff, 0xfe, 0]);
-    place.refused(&["merge", "binary.json"], &["binary.json", "does not hold the results"]);
+    place.refused(&["merge", "binary.json"], &["binary.json", "line 1", "save the file as UTF-8"]);
     place.write("deep.json", "[".repeat(100_000));
     place.refused(&["merge", "deep.json"], &["deep.json", "column"]);
     place.refused(&["merge", "absent.json"], &["absent.json", "cannot read"]);

@@ -4,6 +4,7 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use encoding_rs::UTF_8;
 use ring::aead::{AES_256_GCM, LessSafeKey, UnboundKey};
 use ring::hmac;
 
@@ -48,7 +49,8 @@ impl EncryptionKey {
     /// Takes the content of a key file: 32 bytes in hexadecimal, in base64 or raw. Text may have a byte order mark and white
     /// space, and raw bytes may end with a line break. They must not look like text: that is a password, or half a key.
     pub fn parse(content: &[u8]) -> Result<Self, KeyError> {
-        let text: Vec<u8> = without_mark(content).into_iter().filter(|byte| !byte.is_ascii_whitespace()).collect();
+        // Malformed text gets replacement characters, which neither hexadecimal nor base64 accepts.
+        let text: Vec<u8> = UTF_8.decode(content).0.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
         let digits = text.strip_prefix(b"0x").unwrap_or(&text);
         let unpadded = text.strip_suffix(b"=").unwrap_or(&text);
         let raw = content.split_at_checked(32).filter(|(_, rest)| matches!(*rest, b"" | b"\n" | b"\r\n"));
@@ -81,15 +83,6 @@ impl EncryptionKey {
 impl fmt::Debug for EncryptionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("EncryptionKey").finish_non_exhaustive()
-    }
-}
-
-/// ASCII text without its byte order mark, also if it is in UTF-16, as PowerShell writes it.
-fn without_mark(content: &[u8]) -> Vec<u8> {
-    match content {
-        [0xef, 0xbb, 0xbf, text @ ..] => text.to_vec(),
-        [0xff, 0xfe, text @ ..] | [0xfe, 0xff, text @ ..] => text.iter().copied().filter(|&byte| byte != 0).collect(),
-        text => text.to_vec(),
     }
 }
 

@@ -31,7 +31,7 @@ type Filled = BTreeMap<u32, bool>;
 
 impl Runner {
     pub async fn search_cliffs_in_log(&mut self, path: &Path) -> Result<()> {
-        let statements = log::statements(&String::from_utf8_lossy(&files::read(path)?))?;
+        let statements = log::statements(&files::read_text(path)?)?;
         if statements.is_empty() {
             eprintln!("warning: {} has no statements; a server needs --log-min-duration-statement 0", path.display());
         }

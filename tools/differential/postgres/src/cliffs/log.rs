@@ -16,8 +16,7 @@ pub enum Logged {
 
 pub fn statements(log: &str) -> Result<Vec<Logged>> {
     let (mut statements, mut shapes) = (Vec::new(), BTreeSet::new());
-    let lines = log.trim_start_matches('\u{feff}').lines();
-    for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty()) {
+    for (number, line) in (1..).zip(log.lines()).filter(|(_, line)| !line.trim().is_empty()) {
         let entry: Value = serde_json::from_str(line)
             .with_context(|| format!("line {number} is not JSON; start the server with --log-format json"))?;
         let Some(sql) = entry["statement"].as_str().filter(|_| entry["message"] == "slow statement") else { continue };
