@@ -27,7 +27,7 @@ pub fn page(parts: &Parts<'_>) -> String {
         assert!(!script.contains("</script") && !script.contains("<!--"), "a script does not end its element");
     }
     let script = format!("(() => {{\n'use strict';\n{}}})();\n", scripts.join("\n"));
-    let (title, data) = (escaped(title), embedded(data));
+    let (title, data) = (html_escape::encode_text(title), embedded(data));
     put(
         FRAME,
         &[
@@ -57,11 +57,6 @@ fn put(template: &str, values: &[(&str, &str)]) -> String {
 /// characters.
 fn embedded(json: &str) -> String {
     json.replace('<', "\\u003c").replace('\u{2028}', "\\u2028").replace('\u{2029}', "\\u2029")
-}
-
-/// A text as the content of an element.
-pub fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]

@@ -296,5 +296,5 @@ fn put(body: &mut String, text: std::fmt::Arguments<'_>) {
 fn escaped(text: &str) -> String {
     let printable = |sign: char| if sign.is_control() { '\u{fffd}' } else { sign };
     let text: String = text.chars().map(printable).collect();
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    html_escape::encode_double_quoted_attribute(&text).into_owned()
 }

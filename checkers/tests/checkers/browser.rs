@@ -53,7 +53,7 @@ pub fn visited(directory: &Path, name: &str, page: &str) -> String {
 pub fn measured(document: &str, checks: u64) -> Value {
     let (_, rest) = document.split_once(r#"<pre id="selftest" hidden="">"#).expect("the page has its result");
     let (result, _) = rest.split_once("</pre>").unwrap();
-    let result = result.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
+    let result = html_escape::decode_html_entities(result);
     let result: Value = serde_json::from_str(&result).unwrap_or_else(|_| panic!("no result: {result}"));
     assert_eq!(result["passed"], true, "{result:#}");
     assert!(document.contains(r#"data-selftest="pass""#));

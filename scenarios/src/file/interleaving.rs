@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::evidence::frame::escaped;
 use serde::{Deserialize, Serialize};
 
 use super::serial_orders::MAX_TRANSACTIONS;
@@ -309,7 +308,7 @@ impl Interleaving {
         if ids.is_empty() {
             return String::new();
         }
-        let cell = |tag: &str, text: &str| format!("<{tag}>{}</{tag}>", escaped(text));
+        let cell = |tag: &str, text: &str| format!("<{tag}>{}</{tag}>", html_escape::encode_text(text));
         let heads = self.with_ids(ids).map(|transaction| cell("th", &transaction.introduction()));
         let mut table =
             format!("<table id=\"side-by-side\"><tr>{}{}</tr>", cell("th", "time"), heads.collect::<String>());

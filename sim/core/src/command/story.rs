@@ -1,5 +1,7 @@
 //! Explains a run by its [story](crate::Played::story), as text and as a page. A system gets these unless it has better ones.
 
+use html_escape::encode_text;
+
 use crate::verdict::Verdict;
 use crate::{Purpose, System, report, suspects};
 
@@ -36,13 +38,12 @@ pub(super) fn text<S: System>(scenario: &S::Scenario) -> (String, Verdict) {
 pub(super) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
     let Sections { drawn, story, result, outcome } = play::<S>(scenario);
     let result = format!("{result}\n{}", suspects::section::<S>(scenario, &outcome));
-    let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;");
-    let title = escape(&format!("universe {}: {}", S::seed(scenario), outcome.signature()));
+    let title = encode_text(&format!("universe {}: {}", S::seed(scenario), outcome.signature())).into_owned();
     let head = format!(
         "<!doctype html>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>{STYLE}</style>\n<h1>{title}</h1>\n"
     );
     let sections =
         [("Play it again", replay), ("The result", &result), ("The scenario", &drawn), ("What happens", &story)];
-    let body = sections.map(|(heading, text)| format!("<h2>{heading}</h2>\n<pre>{}</pre>\n", escape(text)));
+    let body = sections.map(|(heading, text)| format!("<h2>{heading}</h2>\n<pre>{}</pre>\n", encode_text(text)));
     (head + &body.concat(), outcome)
 }

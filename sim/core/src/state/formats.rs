@@ -2,12 +2,13 @@
 
 use std::fmt::Write as _;
 
+use html_escape::encode_text;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::review::{GroupRow, Review, Status};
 use crate::brief::Detail;
 use crate::report::number;
-use crate::sweep::github::{data, html, property};
+use crate::sweep::github::{data, property};
 use crate::sweep::statistics::{Round, percent};
 use crate::sweep::text::by_name;
 
@@ -178,8 +179,8 @@ impl Review {
         format!(
             "### {sign} Sweep: {}\n\n<pre>\n{}{}\n</pre>\n\n",
             self.group_counts(),
-            html(&self.text(Detail::Brief)),
-            html(&self.line())
+            encode_text(&self.text(Detail::Brief)),
+            encode_text(&self.line())
         )
     }
 }

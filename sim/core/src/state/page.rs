@@ -3,13 +3,14 @@
 use std::fmt::Write as _;
 use std::time::{Duration, UNIX_EPOCH};
 
+use html_escape::encode_text;
+
 use super::coverage::RareProbe;
 use super::directory::{report_name, trace_name};
 use super::formats::share;
 use super::review::{GroupRow, Review, RevisionRow, Status};
 use crate::overlaps;
 use crate::report::number;
-use crate::sweep::github::html;
 
 const HEAD: &str = r#"<!doctype html>
 <html lang="en">
@@ -21,7 +22,7 @@ const STYLE: &str = include_str!("page.css");
 
 impl Review {
     pub(super) fn page(&self) -> String {
-        let (verdict, subject, revision) = (self.verdict(), html(&self.subject), html(&self.revision));
+        let (verdict, subject, revision) = (self.verdict(), encode_text(&self.subject), encode_text(&self.revision));
         let colour = if self.exit_code == 0 { "good" } else { "bad" };
         let mut page = format!(
             "{HEAD}\n<title>{verdict}: sweeps of {subject}</title>\n<style>\n{STYLE}</style>\n<h1>Sweeps of <code>{subject}</code></h1>\n\
@@ -29,7 +30,7 @@ impl Review {
             self.group_counts()
         );
         for note in self.problems.iter().chain(&self.warnings) {
-            let _ = writeln!(page, "<p class=\"note\">{}</p>", html(note));
+            let _ = writeln!(page, "<p class=\"note\">{}</p>", encode_text(note));
         }
         let columns = ["Status", "Group", "Failed seeds", "First revision", "Last revision", "Files"];
         page += &section("Groups of failures", columns, self.groups.iter().map(group_cells), "No universe has failed.");
@@ -65,11 +66,11 @@ fn is_pair(name: &str) -> bool {
 }
 
 fn probe_name(name: &str) -> String {
-    html(name.trim_start_matches(overlaps::PREFIX))
+    encode_text(name.trim_start_matches(overlaps::PREFIX)).into_owned()
 }
 
 fn code(text: &str) -> String {
-    format!("<code>{}</code>", html(text))
+    format!("<code>{}</code>", encode_text(text))
 }
 
 fn details(summary: &str, lines: &str) -> String {
@@ -101,12 +102,13 @@ fn group_cells(group: &GroupRow) -> [String; 6] {
         Status::New => "bad",
         Status::Known => "known",
     };
-    let mut about = format!("{} <b>{}</b>", code(&group.id), html(&group.name));
-    about.extend(group.excuse.as_ref().map(|reason| format!("<div><i>Excused: {}</i></div>", html(reason))));
+    let mut about = format!("{} <b>{}</b>", code(&group.id), encode_text(&group.name));
+    about.extend(group.excuse.as_ref().map(|reason| format!("<div><i>Excused: {}</i></div>", encode_text(reason))));
     let mut lines = group.outcome.finding().map(|finding| finding.evidence.clone()).unwrap_or_default();
     lines.extend(group.signature_lines());
     lines.push(format!("replay: {}", group.replay));
-    about += &details(&format!("seed {}: {}", group.seed, html(group.message())), &html(&lines.join("\n")));
+    about +=
+        &details(&format!("seed {}: {}", group.seed, encode_text(group.message())), &encode_text(&lines.join("\n")));
     let report = group.report.iter().map(|_| format!("<a href=\"{}\">report</a>", report_name(&group.id)));
     let trace = group.trace.iter().map(|_| format!("<a href=\"{}\">trace</a>", trace_name(&group.id)));
     [

@@ -3,6 +3,8 @@
 
 use std::fmt::Write as _;
 
+use html_escape::encode_text;
+
 use super::figures::Figures;
 
 /// GitHub accepts job summaries of up to 1 MiB. Failures that would exceed this length are only counted.
@@ -30,11 +32,17 @@ impl Figures<'_> {
         let sign = if passed { "✅" } else { "❌" };
         let mut text = format!("### {sign} Sweep: {failed} of {played} universes failed\n\n");
         for problem in self.problems(partial) {
-            let _ = writeln!(text, "**{}**\n", html(&problem));
+            let _ = writeln!(text, "**{}**\n", encode_text(&problem));
         }
-        let _ = writeln!(text, "<pre>\n{}{}\n</pre>\n", html(&self.table(partial)), html(&self.line(partial)));
+        let _ = writeln!(
+            text,
+            "<pre>\n{}{}\n</pre>\n",
+            encode_text(&self.table(partial)),
+            encode_text(&self.line(partial))
+        );
         for (place, failure) in self.failures.iter().enumerate() {
-            let (title, account) = (html(&failure.outcome.signature()), html(&self.account(failure)));
+            let (title, account) = (failure.outcome.signature(), self.account(failure));
+            let (title, account) = (encode_text(&title), encode_text(&account));
             let seed = failure.seed;
             let block = format!(
                 "<details><summary>seed {seed}: {title}</summary>\n\n<pre>\n{account}\n</pre>\n\n</details>\n\n"
@@ -57,9 +65,4 @@ pub(crate) fn data(text: &str) -> String {
 /// Escapes a property of a workflow command.
 pub(crate) fn property(text: &str) -> String {
     data(text).replace(':', "%3A").replace(',', "%2C")
-}
-
-/// Escapes text for Markdown and for HTML within it.
-pub(crate) fn html(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
