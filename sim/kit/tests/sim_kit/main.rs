@@ -2,7 +2,6 @@
 
 mod faults;
 mod nodes;
-mod released;
 mod storage;
 
 #[track_caller]
