@@ -7,11 +7,8 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use checkers::linearizability::online::{Holding, Monitor};
-use checkers::linearizability::tester::Tester;
-use checkers::linearizability::{Hints, Options, cas_register, key_value};
+use checkers::linearizability::{Options, cas_register, key_value};
 use rustix::time::{ClockId, clock_gettime};
-use stateright::semantics::{ConsistencyTester, SequentialSpec};
 
 #[path = "linearizability/public.rs"]
 mod public;
@@ -110,94 +107,7 @@ fn made_up() -> bool {
         let slowest = costs.iter().map(|(cost, _)| *cost).max().unwrap_or_default();
         fine &= at_most(&format!("CPU microseconds for the slowest of 500 {what} logs like etcd's"), 1_000, slowest);
     }
-    fine & tester() & online()
-}
-
-/// Measures the replacement for stateright's tester, with a register that has unique writes and a stale read at its
-/// end. One run has no hints about the register, and the other has those that its model declares.
-fn tester() -> bool {
-    fn fed<H: Hints<cas_register::CasRegister>>(operations: usize) -> Tester<u64, cas_register::CasRegister, H> {
-        let mut tester = Tester::new(cas_register::CasRegister(Some(-1)));
-        let history = shapes::unique(10, operations, &mut Dice::new(1));
-        let mut events: Vec<(u64, usize)> = Vec::new();
-        for (at, one) in history.iter().enumerate() {
-            events.push((one.invoke, at));
-            events.extend(one.complete.map(|complete| (complete, at)));
-        }
-        events.sort_unstable();
-        for (time, at) in events {
-            let one = &history[at];
-            let event = match &one.output {
-                Some(output) if one.complete == Some(time) => tester.on_return(one.client, output.clone()).map(|_| ()),
-                _ => tester.on_invoke(one.client, one.input.clone()).map(|_| ()),
-            };
-            event.expect("a well-formed history");
-        }
-        let (write, read) = (cas_register::Op::Write(-2), cas_register::Op::Read);
-        for (op, ret) in [(write, cas_register::Ret::Written), (read, cas_register::Ret::Value(Some(-1)))] {
-            tester.on_invret(99, op, ret).expect("a well-formed history");
-        }
-        tester
-    }
-    let mut fine = true;
-    for operations in [3_200, 32_000] {
-        let (bare, told) = (fed::<()>(operations), fed::<cas_register::CasRegister>(operations));
-        let (cost, legal) = measured(|| bare.is_consistent());
-        assert!(!legal);
-        let what = format!("CPU microseconds for the tester, 10 clients, {operations} operations, bad");
-        if operations == 3_200 {
-            fine &= at_most(&what, 200_000, cost);
-        } else {
-            note(&format!("{cost:>12}  {what}"));
-        }
-        let (cost, legal) = measured(|| told.is_consistent());
-        assert!(!legal);
-        fine &= at_most(&format!("{what}, unique writes declared"), 200_000, cost);
-    }
     fine
-}
-
-/// Measures the online monitor with a million operations of four clients.
-fn online() -> bool {
-    let mut monitor = Monitor::<cas_register::CasRegister, cas_register::CasRegister>::new(
-        cas_register::CasRegister(Some(-1)),
-        1_000_000,
-    );
-    let (mut dice, mut now_most, mut early) = (Dice::new(7), Holding::default(), Holding::default());
-    let mut register = cas_register::CasRegister(Some(-1));
-    let mut open: Vec<Option<(cas_register::Op, Option<cas_register::Ret>)>> = vec![None; 4];
-    let before = now();
-    let (mut returned, mut serial) = (0_u64, 0_i64);
-    while returned < 1_000_000 {
-        let client = dice.below(4);
-        match &mut open[client as usize] {
-            None => {
-                serial += 1;
-                let op = if dice.below(2) == 0 { cas_register::Op::Read } else { cas_register::Op::Write(serial) };
-                open[client as usize] = Some((op.clone(), None));
-                monitor.invoke(client, op).expect("a well-formed history");
-            }
-            Some((op, answer @ None)) => *answer = Some(register.invoke(op)),
-            Some((_, Some(answer))) => {
-                monitor.respond(client, answer).expect("a correct register");
-                open[client as usize] = None;
-                returned += 1;
-                let holding = monitor.holding();
-                now_most = Holding {
-                    configurations: now_most.configurations.max(holding.configurations),
-                    states: now_most.states.max(holding.states),
-                    slots: now_most.slots.max(holding.slots),
-                    transitions: now_most.transitions.max(holding.transitions),
-                };
-                if returned == 100_000 {
-                    early = now_most;
-                }
-            }
-        }
-    }
-    note(&format!("{:>12}  CPU microseconds for a million operations online, 4 clients", now() - before));
-    note(&format!("              at most {early:?} after 100,000, {now_most:?} after all"));
-    now_most.states <= early.states * 2 && now_most.transitions <= early.transitions * 2
 }
 
 fn recorded(directory: &std::path::Path) -> anyhow::Result<bool> {

@@ -14,8 +14,7 @@
 //!
 //! The decision is exact unless the budget runs out; then it is [`Decision::Unknown`]. For an illegal history it
 //! includes the longest prefix that has an order, and the operation that cannot be placed. [`minimal`] reduces such a
-//! history to its core, and [`partial`] finds for every operation the longest order with it. [`tester`] offers the same
-//! decisions behind stateright's interface, and [`online`] decides while a history is made. [`second_opinion`] checks
+//! history to its core, and [`partial`] finds for every operation the longest order with it. [`second_opinion`] checks
 //! decisions against stateright's own tester.
 //!
 //! Code that is generic over the model sorts with `sort_by_cached_key`. That sort is compiled once for each type of key,
@@ -34,7 +33,6 @@ mod lookahead;
 pub mod minimal;
 mod model;
 mod models;
-pub mod online;
 pub mod partial;
 mod plan;
 mod search;
@@ -42,7 +40,6 @@ pub mod second_opinion;
 mod sources;
 mod space;
 mod table;
-pub mod tester;
 mod trial;
 mod unique;
 mod window;

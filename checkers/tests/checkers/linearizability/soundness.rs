@@ -2,9 +2,7 @@
 
 use checkers::history::Operation;
 use checkers::linearizability::minimal::{Drop, minimal};
-use checkers::linearizability::online::{Fault, Monitor};
 use checkers::linearizability::partial::{moments, partials};
-use checkers::linearizability::tester::Tester;
 use checkers::linearizability::{Decision, Hints, Options, Order, Prunings, decide};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester};
 
@@ -89,19 +87,14 @@ fn one<M: Asked + Hints<M>>(seed: u64, all: bool, tally: &mut Tally) {
     tally.verdicts += 1;
     assert_eq!(stateright(&model, &operations), expected, "{}", say("stateright says otherwise"));
     tally.verdicts += 1;
-    others(&model, &operations, expected, &say);
-    tally.verdicts += 2;
+    evidence(&model, &operations, &say);
 }
 
-/// Compares the tester, the online monitor, the minimal cores and the partial linearizations.
-fn others<M: Asked + Hints<M>>(model: &M, operations: &History<M>, expected: bool, say: &dyn Fn(&str) -> String) {
-    let mut tester = Tester::<u64, M, M>::new(model.clone());
-    feed(&mut tester, operations);
-    assert_eq!(tester.is_consistent(), expected, "{}", say("the tester says otherwise"));
-
+/// Checks the minimal cores and the partial linearizations.
+fn evidence<M: Asked + Hints<M>>(model: &M, operations: &History<M>, say: &dyn Fn(&str) -> String) {
     let options = Options { split: false, verify: true, ..Options::default() };
     let decision = decide::<M, M>(model, operations, &options);
-    assert_eq!(monitor(model, operations), decision.illegal().map(|illegal| illegal.stuck), "{}", say("the monitor"));
+    witness(model, operations, &decision);
 
     let found = partials::<M, M>(model, operations, &options);
     assert!(found.complete);
@@ -154,25 +147,6 @@ fn legal<M: Asked>(model: &M, operations: &History<M>, order: &[usize]) -> bool 
         };
         (!known(at) || operations[at].output == Some(answer)) && !(0..operations.len()).any(late)
     })
-}
-
-/// The first operation that the online monitor rejects.
-fn monitor<M: Asked + Hints<M>>(model: &M, operations: &History<M>) -> Option<usize> {
-    let mut monitor = Monitor::<M, M>::new(model.clone(), 100_000);
-    for (_, returned, at) in events(operations) {
-        let Operation { client, input, output, .. } = &operations[at];
-        let result = match output {
-            _ if !returned => monitor.invoke(*client, input.clone()),
-            None => monitor.crash(*client),
-            Some(ret) => monitor.respond(*client, ret),
-        };
-        match result {
-            Ok(()) => {}
-            Err(Fault::Illegal(_)) => return Some(at),
-            Err(fault) => panic!("{fault:?}"),
-        }
-    }
-    None
 }
 
 /// Invocations (`false`) and completions (`true`) by time. At equal times, invocations come first.
