@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use checkers::generate::{Event, Options, Run};
+use checkers::generate::{Options, Run};
+use checkers::history::Event;
 use checkers::transactions::Level;
 use checkers::versions::{self, Checker, Kept};
 use rustix::time::{ClockId, clock_gettime};

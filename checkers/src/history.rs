@@ -12,7 +12,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::OperationRef;
@@ -181,7 +180,6 @@ impl Transaction {
 }
 
 /// The words by which evidence refers to a call. Evidence is stored as text, so reports find the call by the same words.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Invocation {
     pub client: u64,
@@ -229,7 +227,7 @@ pub struct History {
 impl History {
     /// Whether no transaction is known to have committed, except that of the initial state. Such a history contradicts
     /// no isolation level.
-    pub fn is_vacuous(&self) -> bool {
+    pub(crate) fn is_vacuous(&self) -> bool {
         self.transactions.iter().all(|transaction| transaction.initial || transaction.outcome != Outcome::Ok)
     }
 }
@@ -237,9 +235,9 @@ impl History {
 /// The original names of clients, keys and values. Whatever has no name here goes by its number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    pub clients: BTreeMap<u64, String>,
-    pub keys: BTreeMap<u64, String>,
-    pub values: BTreeMap<i64, String>,
+    pub(crate) clients: BTreeMap<u64, String>,
+    pub(crate) keys: BTreeMap<u64, String>,
+    pub(crate) values: BTreeMap<i64, String>,
 }
 
 /// The first malformed line of a history.
@@ -249,47 +247,6 @@ pub struct HistoryError {
     /// The line, from 1. For a history in memory, the operation's position, from 1.
     pub line: usize,
     pub reason: String,
-}
-
-/// The client, invocation and completion of a call.
-trait Span {
-    fn span(&self) -> (u64, u64, Option<u64>);
-}
-
-impl<I, O> Span for Operation<I, O> {
-    fn span(&self) -> (u64, u64, Option<u64>) {
-        (self.client, self.invoke, self.complete)
-    }
-}
-
-impl Span for Transaction {
-    fn span(&self) -> (u64, u64, Option<u64>) {
-        (self.client, self.invoke, self.complete)
-    }
-}
-
-/// Reads a history of operations: JSON lines, one operation per line.
-///
-/// # Errors
-/// The first line that is not a valid operation, or that overlaps another operation of its client.
-pub fn read_operations<I, O>(text: &str) -> Result<Vec<Operation<I, O>>, HistoryError>
-where
-    I: DeserializeOwned,
-    O: DeserializeOwned,
-{
-    let operations = parse(text)?;
-    validate_spans(&operations)?;
-    Ok(operations)
-}
-
-/// Reads a history of transactions: JSON lines, one transaction per line.
-///
-/// # Errors
-/// The first line that is not a valid transaction, see [`validate`].
-pub fn read_transactions(text: &str) -> Result<Vec<Transaction>, HistoryError> {
-    let transactions = parse(text)?;
-    validate(&transactions)?;
-    Ok(transactions)
 }
 
 /// Checks that a history of transactions is well formed: ids are unique, no call completes before its invocation, no
@@ -315,19 +272,9 @@ pub fn validate(transactions: &[Transaction]) -> Result<(), HistoryError> {
     validate_spans(transactions)
 }
 
-fn parse<T: DeserializeOwned>(text: &str) -> Result<Vec<T>, HistoryError> {
-    text.lines()
-        .enumerate()
-        .map(|(at, line)| {
-            serde_json::from_str(line).map_err(|error| HistoryError { line: at + 1, reason: error.to_string() })
-        })
-        .collect()
-}
-
-fn validate_spans<T: Span>(calls: &[T]) -> Result<(), HistoryError> {
+fn validate_spans(transactions: &[Transaction]) -> Result<(), HistoryError> {
     let mut clients: BTreeMap<u64, Vec<(u64, Option<u64>, usize)>> = BTreeMap::new();
-    for (at, call) in calls.iter().enumerate() {
-        let (client, invoke, complete) = call.span();
+    for (at, &Transaction { client, invoke, complete, .. }) in transactions.iter().enumerate() {
         if let Some(complete) = complete.filter(|complete| *complete < invoke) {
             let reason = format!("completed at {complete}, before its invocation at {invoke}");
             return Err(HistoryError { line: at + 1, reason });
@@ -352,79 +299,21 @@ fn validate_spans<T: Span>(calls: &[T]) -> Result<(), HistoryError> {
 mod tests {
     use super::*;
 
-    type Register = Operation<String, String>;
-
-    fn operations(lines: &[&str]) -> Result<Vec<Register>, HistoryError> {
-        read_operations(&lines.join("\n"))
-    }
-
-    const FIRST: &str = r#"{"client":1,"invoke":10,"complete":20,"input":"r","output":"5"}"#;
-
-    #[track_caller]
-    fn rejected(lines: &[&str], line: usize, reason: &str) {
-        let error = operations(lines).unwrap_err();
-        assert_eq!(error.line, line, "{error}");
-        assert!(error.reason.contains(reason), "{error}");
-    }
-
-    #[test]
-    fn well_formed_lines_are_read() {
-        let second = r#"{"client":1,"invoke":20,"complete":null,"input":"w","output":null}"#;
-        let other = r#"{"client":2,"invoke":11,"complete":11,"input":"w","output":null}"#;
-        let read = operations(&[FIRST, second, other]).unwrap();
-        assert_eq!(read.len(), 3);
-        assert_eq!((read[1].complete, &read[1].output), (None, &None));
-    }
-
-    #[test]
-    fn malformed_lines_are_rejected_with_place_and_reason() {
-        rejected(&[FIRST, &FIRST[..30]], 2, "EOF");
-        rejected(&[FIRST, "", FIRST], 2, "EOF");
-        rejected(&[&FIRST.replace("client", "klient")], 1, "unknown field `klient`");
-        rejected(&[&FIRST.replace(r#""invoke":10,"#, "")], 1, "missing field `invoke`");
-        rejected(&[&FIRST.replace("20", "9")], 1, "before its invocation");
-        rejected(&[FIRST, &FIRST.replace("10", "19")], 2, "while its call of line 1 was open");
-        let open = FIRST.replace("20", "null");
-        rejected(&[&open, &FIRST.replace("10", "15")], 2, "while its call of line 1 was open");
-    }
-
     #[test]
     fn transactions_are_validated() {
-        let line = r#"{"id":1,"client":1,"invoke":1,"complete":2,"outcome":"ok","commit":3,"operations":[{"append":{"key":1,"element":2}}]}"#;
-        let read = read_transactions(line).unwrap();
-        assert_eq!((read[0].snapshot, read[0].commit, read[0].historic), (None, Some(3), false));
-        let rejected = |text: String, reason: &str| {
-            let error = read_transactions(&text).unwrap_err();
-            assert!(error.reason.contains(reason), "{error}");
-        };
-        rejected(format!("{line}\n{line}"), "twice");
-        rejected(line.replace(r#""complete":2"#, r#""complete":null"#), "no completion time");
-        rejected(line.replace(r#"{"append":{"key":1,"element":2}}"#, ""), "wrote nothing");
-        rejected(line.replace("element", "elements"), "unknown field");
-        rejected(line.replace(r#""ok""#, r#""fine""#), "unknown variant");
-    }
-
-    #[test]
-    fn reading_never_panics_and_inverts_writing() {
-        bolero::check!()
-            .with_type::<(String, Vec<(u8, u8, Option<u8>)>)>()
-            .with_iterations(effort::scaled(500))
-            .for_each(|(noise, calls)| {
-                let _: Result<Vec<Register>, _> = read_operations(noise);
-                let operations: Vec<Operation<u8, u8>> = calls
-                    .iter()
-                    .enumerate()
-                    .map(|(client, &(invoke, length, output))| Operation {
-                        client: client as u64,
-                        invoke: u64::from(invoke),
-                        complete: output.map(|_| u64::from(invoke) + u64::from(length)),
-                        input: length,
-                        output,
-                    })
-                    .collect();
-                let lines: Vec<String> =
-                    operations.iter().map(|operation| serde_json::to_string(operation).unwrap()).collect();
-                assert_eq!(read_operations(&lines.join("\n")), Ok(operations));
-            });
+        let line = r#"{"id":1,"client":1,"invoke":10,"complete":20,"outcome":"ok","commit":3,"operations":[{"append":{"key":1,"element":2}}]}"#;
+        let first: Transaction = serde_json::from_str(line).unwrap();
+        let second = Transaction { id: 2, invoke: 20, ..first.clone() };
+        assert_eq!(validate(&[first.clone(), second.clone()]), Ok(()));
+        for (wrong, reason) in [
+            (first.clone(), "twice"),
+            (Transaction { complete: None, ..second.clone() }, "no completion time"),
+            (Transaction { operations: Vec::new(), ..second.clone() }, "wrote nothing"),
+            (Transaction { invoke: 21, ..second.clone() }, "before its invocation"),
+            (Transaction { invoke: 19, ..second }, "while its call of line 1 was open"),
+        ] {
+            let error = validate(&[first.clone(), wrong]).unwrap_err();
+            assert!(error.line == 2 && error.reason.contains(reason), "{error}");
+        }
     }
 }

@@ -5,6 +5,8 @@
 //! simulations, recorded files and its own tests. Each is sound: it never accuses a correct database, even if clients
 //! do not know the outcome of some calls. The description of each module says what it assumes about the database.
 
+#![cfg_attr(not(feature = "command"), allow(dead_code, unused_imports, reason = "much serves only the command line"))]
+
 pub mod bank;
 mod budget;
 #[cfg(feature = "command")]
@@ -19,7 +21,6 @@ pub mod locks;
 pub mod queue;
 pub mod raft;
 pub mod relational;
-pub mod replicas;
 pub mod tables;
 pub mod timestamps;
 pub mod transactions;

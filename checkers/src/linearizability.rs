@@ -20,8 +20,6 @@
 //! Code that is generic over the model sorts with `sort_by_cached_key`. That sort is compiled once for each type of key,
 //! whereas `sort_by_key` is compiled again for each call and each model.
 
-use std::fmt::Debug;
-
 use crate::history::Operation;
 use crate::{Verdict, Violation};
 
@@ -44,7 +42,8 @@ mod trial;
 mod unique;
 mod window;
 
-pub use decide::{decide, decide_until};
+pub use decide::decide;
+pub(crate) use decide::decide_until;
 pub use evidence::UNPLACED;
 pub use model::{Hints, Model, Role};
 pub use models::*;
@@ -187,15 +186,15 @@ pub struct Illegal<M: Model> {
     /// Without [`Options::evidence`] it may be an earlier operation.
     pub stuck: usize,
     /// Whether `stuck` is certain. If the search for evidence was cut off, a shorter prefix may be illegal already.
-    pub shortest: bool,
+    pub(crate) shortest: bool,
     /// The part of the object in question, if parts are declared.
     pub part: Option<String>,
     /// A legal order of the longest linearizable prefix of that part: of everything that returned before `stuck` did.
-    pub prefix: Vec<usize>,
+    pub(crate) prefix: Vec<usize>,
     /// Different states in which legal orders of that prefix end.
     pub frontier: Vec<Frontier<M>>,
     /// Whether `frontier` has all such states that the search distinguishes, not just one example.
-    pub complete: bool,
+    pub(crate) complete: bool,
     /// How many configurations were explored for the decision.
     pub explored: u64,
 }
@@ -203,7 +202,7 @@ pub struct Illegal<M: Model> {
 /// The end of a legal order, with the answer that the operation that cannot be placed would have got there.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Frontier<M: Model> {
-    pub state: M,
+    pub(crate) state: M,
     pub answer: M::Ret,
 }
 
@@ -215,22 +214,6 @@ where
 {
     let options = Options { configurations: budget, ..Options::default() };
     evidence::verdict(operations, decide::<M, M>(model, operations, &options))
-}
-
-/// Checks the operations on each key against a `model` of their own. The history is linearizable if and only if those
-/// of every key are. For objects that declare their parts, [`check`] does the same.
-pub fn check_by_key<M, K>(
-    operations: &[Operation<M::Op, M::Ret>],
-    key: impl Fn(&M::Op) -> K,
-    model: impl Fn(&K) -> M,
-    budget: u64,
-) -> Verdict
-where
-    K: Ord + Debug,
-    M: Model + Hints<M>,
-{
-    let options = Options { configurations: budget, ..Options::default() };
-    evidence::verdict(operations, decide::by_key::<M, M, K>(operations, key, model, &options))
 }
 
 #[cfg(test)]

@@ -378,15 +378,11 @@ impl Monitor {
         self.nodes[node] = Node::default();
     }
 
-    /// Records that `node` restarted with the `log` found on disk, each entry a term and a hash of the content.
+    /// Records that `node` restarted with the `log` found on disk, each entry a term and a hash of the content. The log
+    /// begins after the entry with the index and the term in `base`.
     ///
     /// # Errors
     /// If a persisted entry vanished or changed, or if log matching is broken.
-    pub fn restarted(&mut self, node: usize, log: impl IntoIterator<Item = (u64, u64)>) -> Result<(), Violation> {
-        self.restarted_from(node, (0, 0), log)
-    }
-
-    /// As [`Monitor::restarted`], for a log that begins after the entry with the index and the term in `base`.
     pub fn restarted_from(
         &mut self,
         node: usize,

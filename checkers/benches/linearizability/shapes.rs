@@ -116,10 +116,3 @@ pub fn key_value(clients: u64, count: usize, dice: &mut Dice) -> Vec<Operation<k
         }
     })
 }
-
-pub fn unique(clients: u64, count: usize, dice: &mut Dice) -> Vec<Operation<cas_register::Op, cas_register::Ret>> {
-    run(cas_register::CasRegister(Some(-1)), clients, count, 0, dice, |dice, _, serial| match dice.below(2) {
-        0 => cas_register::Op::Read,
-        _ => cas_register::Op::Write(serial as i64),
-    })
-}

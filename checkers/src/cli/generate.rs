@@ -6,8 +6,8 @@ use anyhow::{Context, bail};
 
 use super::{GenerateArguments, GenerateOf, host};
 use crate::formats::event;
-use crate::generate::{Event, Options, Random, Run, generate, mutate, number_apart};
-use crate::history::{Names, Transaction};
+use crate::generate::{Options, Random, Run, generate, mutate, number_apart};
+use crate::history::{Event, Names, Transaction};
 
 /// How many seeds are tried for a mutation before the command gives up.
 const ATTEMPTS: u64 = 20;

@@ -1,31 +1,28 @@
 //! Reports for people: a judgement as text, as data, as pictures, and as one page.
 //!
 //! [`Report`] holds a judgement in words and plain data; the command prints it as text or JSON. [`page`] turns it into
-//! one self-contained HTML file, and [`svg`] and [`dot`] draw pictures. This module only describes verdicts. The
+//! one self-contained HTML file, and `svg` and `dot` draw pictures. This module only describes verdicts. The
 //! exception is [`PositionsReport::of`], which runs the checker of positions.
 
-pub mod dot;
+pub(crate) mod dot;
 pub mod frame;
 mod objects;
 pub mod page;
 mod positions;
-pub mod svg;
+pub(crate) mod svg;
 mod transactions;
 
 use serde::Serialize;
 
-pub use objects::{Frontier, ObjectsReport, StuckReport, operation_text, report as objects};
+pub use objects::{ObjectsReport, StuckReport, operation_text, report as objects};
 pub use positions::PositionsReport;
-pub use transactions::{
-    AnomalyReport, EdgeReport, LevelReport, TransactionsReport, default_levels, edge_text, report as transactions,
-    transaction_text,
-};
+pub use transactions::{LevelReport, TransactionsReport, default_levels, report as transactions};
 
 /// The JSON schema of the output of `checkers check --json`.
-pub const RESULT_SCHEMA: &str = include_str!("../../schema/result.schema.json");
+pub(crate) const RESULT_SCHEMA: &str = include_str!("../../schema/result.schema.json");
 
 /// The JSON schema of the output of `checkers stream --json`.
-pub const STREAM_SCHEMA: &str = include_str!("../../schema/stream.schema.json");
+pub(crate) const STREAM_SCHEMA: &str = include_str!("../../schema/stream.schema.json");
 
 /// The verdict on one question. The variants are in ascending severity, so the overall verdict is the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -55,7 +52,7 @@ impl Answer {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Report {
     /// The name of the file or stream.
-    pub source: String,
+    pub(crate) source: String,
     /// The worst verdict of all questions.
     pub verdict: Answer,
     pub summary: String,

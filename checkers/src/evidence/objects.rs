@@ -14,18 +14,18 @@ const TOLD: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ObjectsReport {
-    pub model: ModelName,
-    pub operations: usize,
+    pub(crate) model: ModelName,
+    pub(crate) operations: usize,
     /// How many calls have an unknown outcome.
-    pub unknown: usize,
-    pub clients: usize,
+    pub(crate) unknown: usize,
+    pub(crate) clients: usize,
     /// How many keys the calls use; 0 if the calls have no keys.
-    pub keys: usize,
+    pub(crate) keys: usize,
     /// How many configurations the search explored.
-    pub explored: u64,
+    pub(crate) explored: u64,
     /// Why the search ended without an answer, if it did.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
+    pub(crate) reason: Option<String>,
     /// Present if the history is not linearizable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stuck: Option<StuckReport>,
@@ -34,35 +34,35 @@ pub struct ObjectsReport {
 /// The call that has no possible linearization point.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StuckReport {
-    pub line: usize,
-    pub operation: String,
-    pub client: String,
+    pub(crate) line: usize,
+    pub(crate) operation: String,
+    pub(crate) client: String,
     /// `None` if the calls have no keys.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub key: Option<String>,
+    pub(crate) key: Option<String>,
     /// How many calls can be linearized before this one.
-    pub prefix: usize,
+    pub(crate) prefix: usize,
     /// The last of those calls, in a possible order.
-    pub before: Vec<String>,
+    pub(crate) before: Vec<String>,
     /// The states that such orders end in.
-    pub frontier: Vec<Frontier>,
+    pub(crate) frontier: Vec<Frontier>,
     /// Whether `frontier` has all such states.
-    pub complete: bool,
+    pub(crate) complete: bool,
     /// Calls that contradict each other, whatever the other calls did.
-    pub core: Vec<String>,
+    pub(crate) core: Vec<String>,
     /// Failed calls that would have written what the stuck call saw.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub failed: Vec<String>,
+    pub(crate) failed: Vec<String>,
     /// Another initial value that makes the history linearizable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initial: Option<Value>,
     /// Whether the stuck call is the earliest possible one, and every call of the core is needed.
-    pub minimal: bool,
+    pub(crate) minimal: bool,
 }
 
 /// A state in which an order of the earlier calls may end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Frontier {
+pub(crate) struct Frontier {
     pub state: String,
     /// The only answer that the stuck call could have given in this state.
     pub answer: String,

@@ -18,23 +18,23 @@ const SERIAL: [(Level, Level); 3] = [
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PositionsReport {
-    pub level: Level,
+    pub(crate) level: Level,
     /// Whether the order of commits that the positions claim explains all observations.
-    pub verdict: Answer,
+    pub(crate) verdict: Answer,
     /// The name of the contradiction, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub anomaly: Option<String>,
+    pub(crate) anomaly: Option<String>,
     /// The contradiction or the reason why the level is undecided, in one sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
     /// The observations that contradict each other.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub evidence: Vec<String>,
+    pub(crate) evidence: Vec<String>,
 }
 
 impl PositionsReport {
     /// `names` are the original names of the history.
-    pub fn new(level: Level, verdict: &Verdict, names: &Names) -> Self {
+    pub(crate) fn new(level: Level, verdict: &Verdict, names: &Names) -> Self {
         let nothing = Self { level, verdict: Answer::Holds, anomaly: None, message: None, evidence: Vec::new() };
         match verdict {
             Verdict::Pass { .. } => nothing,
@@ -119,7 +119,7 @@ impl PositionsReport {
         format!("{:<8}  {:<34}  {why}", self.verdict.word(), self.level.name()).trim_end().to_owned()
     }
 
-    pub fn evidence_lines(&self) -> Vec<String> {
+    pub(crate) fn evidence_lines(&self) -> Vec<String> {
         let what = match (&self.anomaly, &self.message) {
             (Some(anomaly), Some(message)) => Some(format!("{anomaly}: {message}")),
             (None, Some(message)) => Some(message.clone()),

@@ -10,21 +10,21 @@ use crate::transactions::{Edge, Finding, Judgement, Level, Object, Why};
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransactionsReport {
-    pub transactions: usize,
+    pub(crate) transactions: usize,
     /// How many clients ran the transactions.
-    pub sessions: usize,
+    pub(crate) sessions: usize,
     /// Whether the history has times, and not only an order per session.
-    pub timed: bool,
+    pub(crate) timed: bool,
     /// The levels judged, the weakest first.
     pub levels: Vec<LevelReport>,
     /// Those that violate a judged level first, and among them the most severe.
-    pub anomalies: Vec<AnomalyReport>,
+    pub(crate) anomalies: Vec<AnomalyReport>,
     /// The verdicts of the positions that the database reports; empty if it reports none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub positions: Vec<PositionsReport>,
+    pub(crate) positions: Vec<PositionsReport>,
     /// Why the positions were not judged, if the database reports some.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub positions_skipped: Option<String>,
+    pub(crate) positions_skipped: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -33,14 +33,14 @@ pub struct LevelReport {
     pub verdict: Answer,
     /// The violating anomaly's index in the report.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub anomaly: Option<usize>,
+    pub(crate) anomaly: Option<usize>,
     /// Why the level could not be decided, if it could not.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
+    pub(crate) reason: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct AnomalyReport {
+pub(crate) struct AnomalyReport {
     /// The established name, e.g. `G-single`.
     pub name: String,
     pub message: String,
@@ -54,7 +54,7 @@ pub struct AnomalyReport {
 
 /// A dependency between two transactions, which orders them.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct EdgeReport {
+pub(crate) struct EdgeReport {
     /// The id of the earlier transaction.
     pub from: u64,
     /// The id of the later transaction.
@@ -179,7 +179,7 @@ impl TransactionsReport {
 }
 
 /// Why `edge.from` precedes `edge.to`, in one sentence.
-pub fn edge_text(history: &History, edge: &Edge) -> String {
+pub(crate) fn edge_text(history: &History, edge: &Edge) -> String {
     let names = &history.names;
     let (from, to) = (history.transactions[edge.from].id, history.transactions[edge.to].id);
     let place = |object: &Object| match object {
@@ -229,7 +229,7 @@ pub fn edge_text(history: &History, edge: &Edge) -> String {
 }
 
 /// The steps and the outcome of a transaction, in one line.
-pub fn transaction_text(history: &History, place: usize) -> String {
+pub(crate) fn transaction_text(history: &History, place: usize) -> String {
     let transaction = &history.transactions[place];
     let steps: Vec<String> = transaction.operations.iter().map(|micro| micro_text(micro, &history.names)).collect();
     let outcome = match transaction.outcome {

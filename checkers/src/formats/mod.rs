@@ -30,22 +30,24 @@ mod write_jsonl;
 
 use serde::Serialize;
 
-pub use models::{Decided, Judged, Stuck, judge, judge_until, registers};
+pub(crate) use models::judge_until;
+pub use models::{Decided, Judged, Stuck, judge, registers};
 pub use objects::{Call, Kind, ModelName, Objects};
 pub(crate) use reading::key_text;
 pub use reading::{Pairs, ReadOptions, Reading};
-pub use stream::{Stream, is_blank, is_by_line, values};
-pub use text::decode;
-pub use write_jsonl::event;
+pub use stream::{Stream, values};
+pub(crate) use stream::{is_blank, is_by_line};
+pub(crate) use text::decode;
+pub(crate) use write_jsonl::event;
 
 use crate::history::{History, HistoryError, Micro};
 use crate::workloads;
 
 /// The JSON schema of a line of a history of transactions.
-pub const TRANSACTIONS_SCHEMA: &str = include_str!("../../schema/transactions.schema.json");
+pub(crate) const TRANSACTIONS_SCHEMA: &str = include_str!("../../schema/transactions.schema.json");
 
 /// The JSON schema of a line of a history of operations.
-pub const OPERATIONS_SCHEMA: &str = include_str!("../../schema/operations.schema.json");
+pub(crate) const OPERATIONS_SCHEMA: &str = include_str!("../../schema/operations.schema.json");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -67,7 +69,7 @@ impl Format {
     pub const ALL: [Self; 5] = [Self::Jsonl, Self::Edn, Self::JepsenLog, Self::EtcdLog, Self::KvLog];
 
     /// The name on the command line.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Jsonl => "jsonl",
             Self::Edn => "edn",

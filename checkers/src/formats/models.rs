@@ -19,7 +19,7 @@ use crate::linearizability::{
 /// The judgement of recorded calls. Here and below, a call is an index into [`Objects::calls`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Judged {
-    pub model: ModelName,
+    pub(crate) model: ModelName,
     pub decided: Decided,
     /// How many configurations the search explored.
     pub explored: u64,
@@ -49,16 +49,16 @@ pub struct Stuck {
     /// The states in which such linearizations end, and the answer that the model gives there.
     pub frontier: Vec<(String, String)>,
     /// Whether `frontier` has all such states.
-    pub complete: bool,
+    pub(crate) complete: bool,
     /// Calls that contradict each other, whatever the others did. Empty if no explanation was requested.
     pub core: Vec<usize>,
     /// Whether the evidence is minimal: no earlier call is stuck, and the core needs each of its calls. If not, a limit
     /// ended the search.
-    pub minimal: bool,
+    pub(crate) minimal: bool,
     /// The longest linearization found for each call. Empty if no explanation was requested.
-    pub partials: Vec<Vec<usize>>,
+    pub(crate) partials: Vec<Vec<usize>>,
     /// Another initial value that makes the history linearizable, if the explanation found one.
-    pub initial: Option<Value>,
+    pub(crate) initial: Option<Value>,
 }
 
 /// The limits of an explanation: configurations of one search, and number of searches for a small core.
@@ -71,7 +71,7 @@ const PARTIAL: (usize, usize) = (20_000, 400_000);
 
 impl Stuck {
     /// Partial linearizations: first that of the calls before the stuck one, then the others, the longest first.
-    pub fn orders(&self) -> Vec<Vec<usize>> {
+    pub(crate) fn orders(&self) -> Vec<Vec<usize>> {
         let mut orders = vec![self.prefix.clone()];
         orders.extend(self.partials.iter().filter(|order| **order != self.prefix).cloned());
         orders

@@ -46,7 +46,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 14] = [
         Self::Read,
         Self::Write,
         Self::Cas,
@@ -64,7 +64,7 @@ impl Kind {
     ];
 
     /// The name in files.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
             Self::Write => "write",
@@ -83,12 +83,12 @@ impl Kind {
         }
     }
 
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     /// Whether the answer contains information that the caller did not have.
-    pub fn answers(self) -> bool {
+    pub(crate) fn answers(self) -> bool {
         matches!(self, Self::Read | Self::Get | Self::Cas | Self::Contains | Self::Dequeue | Self::Txn)
     }
 }
@@ -145,7 +145,7 @@ impl ModelName {
         Self::ALL.into_iter().find(|model| model.name() == name)
     }
 
-    pub fn kinds(self) -> &'static [Kind] {
+    pub(crate) fn kinds(self) -> &'static [Kind] {
         match self {
             Self::Register => &[Kind::Read, Kind::Write],
             Self::CasRegister => &[Kind::Read, Kind::Write, Kind::Cas],
@@ -158,7 +158,7 @@ impl ModelName {
         }
     }
 
-    pub fn describe(self) -> &'static str {
+    pub(crate) fn describe(self) -> &'static str {
         match self {
             Self::Register => "one value",
             Self::CasRegister => "one value with compare-and-set",

@@ -87,7 +87,7 @@ pub fn is_blank(line: &[u8]) -> bool {
     std::str::from_utf8(line).is_ok_and(json::is_blank)
 }
 
-/// The JSON values of a whole file for [`Stream::read_at`], each with its line. They may span lines or stand in an
+/// The JSON values of a whole file for `Stream::read_at`, each with its line. They may span lines or stand in an
 /// array.
 ///
 /// # Errors
@@ -118,12 +118,12 @@ impl Stream {
     }
 
     /// The number of the last line read.
-    pub fn lines(&self) -> usize {
+    pub(crate) fn lines(&self) -> usize {
         self.line
     }
 
     /// The original names of the clients, keys and values so far.
-    pub fn names(&self) -> &Names {
+    pub(crate) fn names(&self) -> &Names {
         self.vocabulary.interner.known()
     }
 
@@ -138,7 +138,7 @@ impl Stream {
     ///
     /// # Errors
     /// If the value is malformed or contradicts earlier ones.
-    pub fn read_at(&mut self, line: usize, bytes: &[u8]) -> Result<Event, HistoryError> {
+    pub(crate) fn read_at(&mut self, line: usize, bytes: &[u8]) -> Result<Event, HistoryError> {
         self.line = line;
         let decode = if line == 1 { Encoding::decode_with_bom_removal } else { Encoding::decode_without_bom_handling };
         let (text, false) = decode(UTF_8, bytes) else {
@@ -165,7 +165,7 @@ impl Stream {
     ///
     /// # Errors
     /// If the stream was empty, or announced transactions are missing.
-    pub fn end(&self) -> Result<(), HistoryError> {
+    pub(crate) fn end(&self) -> Result<(), HistoryError> {
         if self.line == 0 {
             return wrong(1, "the file is empty");
         }

@@ -26,13 +26,12 @@ pub(crate) mod random;
 #[cfg(test)]
 mod tests;
 
-pub use crate::history::Event;
 pub use mutate::{Done, Mutation, mutate};
 pub use random::Random;
 
 use std::collections::VecDeque;
 
-use crate::history::{History, Micro, Outcome, Predicate, Transaction};
+use crate::history::{Event, History, Micro, Outcome, Predicate, Transaction};
 use crate::transactions::Level;
 use database::{Commit, Database, View, Write};
 
@@ -180,7 +179,7 @@ pub fn generate(options: &Options, seed: u64) -> Generated {
 }
 
 /// Gives rows even keys and lists odd ones: the generator numbers them separately, but a file has one key space.
-pub fn number_apart(transaction: &mut Transaction) {
+pub(crate) fn number_apart(transaction: &mut Transaction) {
     for micro in &mut transaction.operations {
         match micro {
             Micro::Read { key, .. } | Micro::Write { key, .. } => *key *= 2,

@@ -78,9 +78,9 @@ impl Mutation {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Done {
-    pub mutation: Mutation,
+    pub(crate) mutation: Mutation,
     /// The ids of the transactions involved.
-    pub transactions: Vec<u64>,
+    pub(crate) transactions: Vec<u64>,
     /// The change in words.
     pub what: String,
 }

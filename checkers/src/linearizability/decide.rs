@@ -1,7 +1,6 @@
 //! Partitions a history by the parts that the model declares, and searches the parts in turns.
 
 use std::collections::BTreeMap;
-use std::fmt::Debug;
 
 use super::bits::{Bits, Wide};
 use super::evidence::{self, Refuted};
@@ -64,27 +63,6 @@ pub(super) fn parts<'a, M: Model, H: Hints<M>>(
         calls: places.into_iter().map(|place| Call::new(place, &operations[place])).collect(),
     };
     parts.into_iter().map(part).collect()
-}
-
-/// Decides by parts that the caller defines, each with a model of its own.
-pub(super) fn by_key<M, H, K>(
-    operations: &[Operation<M::Op, M::Ret>],
-    key: impl Fn(&M::Op) -> K,
-    model: impl Fn(&K) -> M,
-    options: &Options,
-) -> Decision<M>
-where
-    M: Model,
-    H: Hints<M>,
-    K: Ord + Debug,
-{
-    let mut parts: BTreeMap<K, Vec<Call<'_, M>>> = BTreeMap::new();
-    for (place, operation) in operations.iter().enumerate() {
-        parts.entry(key(&operation.input)).or_default().push(Call::new(place, operation));
-    }
-    let parts =
-        parts.into_iter().map(|(key, calls)| Part { name: Some(format!("{key:?}")), model: model(&key), calls });
-    Decider::<M, H>::new(parts.collect(), options).run(&mut || false)
 }
 
 /// One part of the object, and the calls on it.

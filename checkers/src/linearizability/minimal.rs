@@ -57,7 +57,7 @@ pub fn minimal<M: Model, H: Hints<M>>(
 }
 
 /// Like [`minimal`], but soon after `stop` returns true it returns the smallest core found so far.
-pub fn minimal_until<M: Model, H: Hints<M>>(
+pub(crate) fn minimal_until<M: Model, H: Hints<M>>(
     model: &M,
     operations: &[Operation<M::Op, M::Ret>],
     illegal: &Illegal<M>,

@@ -36,7 +36,7 @@ pub fn partials<M: Model, H: Hints<M>>(
 }
 
 /// Like [`partials`], but soon after `stop` returns true it returns what it has found so far.
-pub fn partials_until<M: Model, H: Hints<M>>(
+pub(crate) fn partials_until<M: Model, H: Hints<M>>(
     model: &M,
     operations: &[Operation<M::Op, M::Ret>],
     options: &Options,

@@ -148,29 +148,6 @@ fn an_exhausted_budget_is_not_a_verdict() {
     assert!(illegal(&operations).message.contains("77"));
 }
 
-#[test]
-fn keys_are_checked_apart() {
-    #[derive(Clone, Debug, PartialEq, Hash)]
-    struct Keyed(Register);
-    impl Hints<Keyed> for Keyed {
-        type Key = ();
-    }
-    impl SequentialSpec for Keyed {
-        type Op = (u64, Op);
-        type Ret = Ret;
-        fn invoke(&mut self, op: &(u64, Op)) -> Ret {
-            self.0.invoke(&op.1)
-        }
-    }
-    let write = Operation { client: 1, invoke: 1, complete: Some(2), input: (7, Op::Write(1)), output: Some(CHANGED) };
-    let read =
-        |key, v| Operation { client: 1, invoke: 3, complete: Some(4), input: (key, Op::Read), output: Some(value(v)) };
-    let judge = |history: &[_]| check_by_key(history, |op: &(u64, Op)| op.0, |_| Keyed(Register(Some(0))), 1000);
-    assert!(judge(&[write.clone(), read(7, 1), read(8, 0)]).is_pass());
-    let verdict = judge(&[write, read(7, 0)]);
-    assert!(verdict.violation().unwrap().message.starts_with("key 7:"), "{verdict:?}");
-}
-
 /// Tries all orders of all subsets that contain every completed operation.
 fn brute_force(state: &Register, rest: &[Call]) -> bool {
     let known = |call: &Call| call.complete.is_some() && call.output.is_some();

@@ -22,7 +22,7 @@ impl Monitor {
     }
 
     /// Records that `node` has started without the log that it had. This must be reported after
-    /// [`Monitor::restarted`]. `is_voter` says whether it would vote.
+    /// [`Monitor::restarted_from`]. `is_voter` says whether it would vote.
     ///
     /// # Errors
     /// If it would vote, because it may have voted for another candidate of the same term before.
@@ -70,7 +70,7 @@ mod tests {
     fn loss() -> Monitor {
         let mut monitor = group();
         monitor.forgot(1);
-        monitor.restarted(1, []).unwrap();
+        monitor.restarted_from(1, (0, 0), []).unwrap();
         monitor.lost_log(1, false).unwrap();
         monitor
     }
@@ -92,7 +92,7 @@ mod tests {
             let mut monitor = loss();
             monitor.appended(1, 1, log.iter().copied()).unwrap();
             // A restart does not change what the node owes.
-            monitor.restarted(1, log.iter().copied()).unwrap();
+            monitor.restarted_from(1, (0, 0), log.iter().copied()).unwrap();
             monitor.reinstated(1)
         };
         votes_with(&[(1, 10), (1, 11), (2, 12)]).unwrap();

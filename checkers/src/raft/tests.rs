@@ -24,7 +24,7 @@ fn terms_and_votes_survive_restarts() {
     let mut monitor = group();
     monitor.vote(1, 2, 7).unwrap();
     monitor.term(1, 2).unwrap();
-    monitor.restarted(1, [(1, 10), (1, 11)]).unwrap();
+    monitor.restarted_from(1, (0, 0), [(1, 10), (1, 11)]).unwrap();
     monitor.vote(1, 2, 7).unwrap();
     monitor.term(1, 2).unwrap();
     rejected(monitor.vote(1, 2, 8), "double-vote");
@@ -113,7 +113,7 @@ fn one_log_is_committed() {
     rejected(group().committed(2, 1), "committed-beyond-log");
     let mut monitor = group();
     rejected(monitor.committed(0, 1), "commit-regression");
-    monitor.restarted(0, [(1, 10), (1, 11)]).unwrap();
+    monitor.restarted_from(0, (0, 0), [(1, 10), (1, 11)]).unwrap();
     monitor.committed(0, 1).unwrap();
 }
 
@@ -129,7 +129,7 @@ fn entries_are_applied_once_in_order_with_one_outcome() {
     rejected(monitor.applied(0, 3, 0), "applied-uncommitted");
     rejected(group().applied(2, 1, 0), "applied-uncommitted");
     // After a restart, the state machine resumes where its durable state ends.
-    monitor.restarted(0, [(1, 10), (1, 11)]).unwrap();
+    monitor.restarted_from(0, (0, 0), [(1, 10), (1, 11)]).unwrap();
     monitor.committed(0, 2).unwrap();
     monitor.applied(0, 2, 6).unwrap();
     rejected(monitor.applied(0, 2, 6), "apply-order");
@@ -137,24 +137,24 @@ fn entries_are_applied_once_in_order_with_one_outcome() {
 
 #[test]
 fn persisted_entries_survive_restarts() {
-    rejected(group().restarted(1, [(1, 10)]), "persisted-entry-lost");
-    rejected(group().restarted(1, [(1, 10), (2, 11)]), "persisted-entry-lost");
+    rejected(group().restarted_from(1, (0, 0), [(1, 10)]), "persisted-entry-lost");
+    rejected(group().restarted_from(1, (0, 0), [(1, 10), (2, 11)]), "persisted-entry-lost");
     rejected(group().persisted(1, 3), "persisted-beyond-log");
     let mut monitor = group();
     monitor.appended(1, 3, [(1, 12)]).unwrap();
-    monitor.restarted(1, [(1, 10), (1, 11)]).unwrap();
-    monitor.restarted(1, [(1, 10), (1, 11), (1, 12)]).unwrap();
+    monitor.restarted_from(1, (0, 0), [(1, 10), (1, 11)]).unwrap();
+    monitor.restarted_from(1, (0, 0), [(1, 10), (1, 11), (1, 12)]).unwrap();
     // A crash while an entry is overwritten leaves the old or the new one, and all entries before it.
     let mut monitor = group();
     monitor.overwriting(1, 2);
-    monitor.restarted(1, [(1, 10), (2, 12)]).unwrap();
+    monitor.restarted_from(1, (0, 0), [(1, 10), (2, 12)]).unwrap();
     let mut monitor = group();
     monitor.overwriting(1, 2);
-    rejected(monitor.restarted(1, [(2, 12)]), "persisted-entry-lost");
+    rejected(monitor.restarted_from(1, (0, 0), [(2, 12)]), "persisted-entry-lost");
     // An overwritten entry need not survive.
     let mut monitor = group();
     monitor.appended(1, 2, [(2, 11)]).unwrap();
-    monitor.restarted(1, [(1, 10)]).unwrap();
+    monitor.restarted_from(1, (0, 0), [(1, 10)]).unwrap();
 }
 
 #[test]
@@ -166,10 +166,10 @@ fn a_node_that_has_forgotten_owes_nothing_of_its_own() {
         monitor.vote(1, 2, 7).unwrap();
         monitor
     };
-    rejected(before().restarted(1, []), "persisted-entry-lost");
+    rejected(before().restarted_from(1, (0, 0), []), "persisted-entry-lost");
     let mut monitor = before();
     monitor.forgot(1);
-    monitor.restarted(1, []).unwrap();
+    monitor.restarted_from(1, (0, 0), []).unwrap();
     monitor.term(1, 0).unwrap();
     monitor.term(1, 2).unwrap();
     // The node may vote again, but only once it is a voter again.
@@ -180,7 +180,7 @@ fn a_node_that_has_forgotten_owes_nothing_of_its_own() {
     rejected(monitor.term(1, 1), "term-regression");
     monitor.appended(1, 1, [(1, 10)]).unwrap();
     monitor.persisted(1, 1).unwrap();
-    rejected(monitor.restarted(1, []), "persisted-entry-lost");
+    rejected(monitor.restarted_from(1, (0, 0), []), "persisted-entry-lost");
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn what_is_known_of_all_survives_an_amnesia() {
     let forgotten = |node| {
         let mut monitor = group();
         monitor.forgot(node);
-        monitor.restarted(node, []).unwrap();
+        monitor.restarted_from(node, (0, 0), []).unwrap();
         monitor
     };
     // The node remains the leader of term 1, and its commits remain committed.
@@ -209,7 +209,7 @@ fn what_is_known_of_all_survives_an_amnesia() {
     monitor.applied(0, 1, 5).unwrap();
     rejected(monitor.applied(0, 1, 5), "apply-order");
     // The other nodes must still keep what they persisted.
-    rejected(forgotten(0).restarted(1, []), "persisted-entry-lost");
+    rejected(forgotten(0).restarted_from(1, (0, 0), []), "persisted-entry-lost");
 }
 
 /// Prefixes of one log are accepted in any order of events, and a changed entry is always rejected.
@@ -240,7 +240,7 @@ fn any_interleaving_of_one_log_is_legal_and_any_other_log_is_not() {
                     }
                     _ => {
                         lengths[node] = persisted[node] + amount % (lengths[node] - persisted[node] + 1);
-                        monitor.restarted(node, (1..=lengths[node]).map(entry)).unwrap();
+                        monitor.restarted_from(node, (0, 0), (1..=lengths[node]).map(entry)).unwrap();
                         committed[node] = 0;
                     }
                 }

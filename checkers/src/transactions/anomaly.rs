@@ -278,7 +278,7 @@ pub enum Why {
 
 impl Why {
     /// The established short name of such an edge.
-    pub fn label(&self) -> &'static str {
+    pub(crate) fn label(&self) -> &'static str {
         match self {
             Self::Ww { .. } => "ww",
             Self::Wr { .. } => "wr",

@@ -18,7 +18,7 @@ mod levels;
 mod links;
 mod observe;
 mod orders;
-pub mod saturation;
+mod saturation;
 pub mod search;
 mod uncommitted;
 mod undetermined;

@@ -217,7 +217,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
 
     /// Announces that a transaction was invoked at `time`. With [`Recency::RealTime`], the checker can then judge and
     /// forget while the run goes on. For that, all transactions must be announced, in the order of time and before
-    /// anything that completes later is pushed. Otherwise the checker waits for [`settle`](Self::settle) or the end.
+    /// anything that completes later is pushed. Otherwise the checker waits for `settle` or the end.
     pub fn invoked(&mut self, id: u64, time: u64) {
         self.frontier.invoked(id, time);
         self.advance();
@@ -250,7 +250,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
     }
 
     /// Promises that all further transactions read at `position` or later and commit after it.
-    pub fn settle(&mut self, position: u64) {
+    pub(crate) fn settle(&mut self, position: u64) {
         while self.violation.is_none()
             && self.waiting.peek().is_some_and(|event| event.position <= position)
             && let Some(event) = self.waiting.pop()
@@ -262,7 +262,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
     }
 
     /// The first violation so far.
-    pub fn violation(&self) -> Option<&Violation> {
+    pub(crate) fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 

@@ -69,7 +69,7 @@ impl Anomaly {
         }
     }
 
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         let all = super::Workload::ALL.iter().flat_map(|workload| workload.anomalies());
         all.copied().find(|anomaly| anomaly.name() == name)
     }

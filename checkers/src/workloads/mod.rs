@@ -22,7 +22,7 @@ mod table;
 pub use anomaly::Anomaly;
 pub use operation::History;
 pub(crate) use operation::{Marks, Operation};
-pub use page::page;
+pub(crate) use page::page;
 pub use report::{Example, Found, Report};
 
 use self::findings::{Findings, Stop};
@@ -66,7 +66,7 @@ impl Workload {
     }
 
     /// The other names that Jepsen and Maelstrom have for the workload.
-    pub fn aliases(self) -> &'static [&'static str] {
+    pub(crate) fn aliases(self) -> &'static [&'static str] {
         match self {
             Self::Set => &["set-full", "g-set", "broadcast"],
             Self::Queue => &["total-queue"],
@@ -80,7 +80,7 @@ impl Workload {
     }
 
     /// The names of its operations.
-    pub fn operations(self) -> &'static [&'static str] {
+    pub(crate) fn operations(self) -> &'static [&'static str] {
         match self {
             Self::Bank => &["transfer", "read"],
             Self::Set => &["add", "broadcast", "read"],
@@ -92,7 +92,7 @@ impl Workload {
     }
 
     /// The anomalies that its checker looks for.
-    pub fn anomalies(self) -> &'static [Anomaly] {
+    pub(crate) fn anomalies(self) -> &'static [Anomaly] {
         use Anomaly as A;
         match self {
             Self::Bank => &[A::WrongTotal, A::NegativeBalance, A::NilBalance, A::DuplicateAccount],
@@ -118,7 +118,7 @@ impl Workload {
     }
 
     /// Whether the anomaly is no violation, unless it is forbidden by [`Options::forbid`].
-    pub fn allows(self, anomaly: Anomaly) -> bool {
+    pub(crate) fn allows(self, anomaly: Anomaly) -> bool {
         match anomaly {
             Anomaly::StaleRead => self != Self::Counter,
             Anomaly::MaybeLost | Anomaly::Unseen => true,

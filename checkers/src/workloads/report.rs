@@ -14,26 +14,26 @@ use crate::history::Outcome;
 #[non_exhaustive]
 pub struct Report {
     /// The name of the file.
-    pub source: String,
+    pub(crate) source: String,
     pub verdict: Answer,
-    pub summary: String,
+    pub(crate) summary: String,
     /// The name of the workload.
     pub workload: &'static str,
-    pub operations: usize,
+    pub(crate) operations: usize,
     /// How many calls have an unknown outcome.
-    pub unknown: usize,
-    pub clients: usize,
+    pub(crate) unknown: usize,
+    pub(crate) clients: usize,
     /// How many independent objects there are; 0 if the calls have no keys.
-    pub keys: usize,
+    pub(crate) keys: usize,
     /// How many observations could have shown a violation.
     pub compared: usize,
     /// Numbers that describe the history, such as that of acknowledged elements.
     #[serde(serialize_with = "as_map")]
-    pub counts: Vec<(&'static str, usize)>,
+    pub(crate) counts: Vec<(&'static str, usize)>,
     /// The violations, then the allowed anomalies.
     pub anomalies: Vec<Found>,
     /// What was assumed, or could not be judged.
-    pub notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 /// All cases of one anomaly.
@@ -56,7 +56,7 @@ pub struct Example {
     /// The lines of the operations that show the case.
     pub lines: Vec<usize>,
     /// These operations, one per line.
-    pub evidence: Vec<String>,
+    pub(crate) evidence: Vec<String>,
 }
 
 fn as_map<S: Serializer>(counts: &[(&'static str, usize)], serializer: S) -> Result<S::Ok, S::Error> {

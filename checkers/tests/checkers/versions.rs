@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use checkers::Verdict;
-use checkers::generate::{Event, Mutation, Options, Random, Run, generate, mutate};
-use checkers::history::Transaction;
+use checkers::generate::{Mutation, Options, Random, Run, generate, mutate};
+use checkers::history::{Event, Transaction};
 use checkers::transactions::{self, Finding, Level, judge};
 use checkers::versions::{self, Checker};
 

@@ -83,14 +83,14 @@ pub struct Version {
 /// several versions do not match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unsure {
-    pub reader: u32,
+    pub(crate) reader: u32,
     /// Whether it may have read the initial version.
-    pub initial: bool,
+    pub(crate) initial: bool,
     /// The versions that it may have read, as indices into [`Object::versions`] in ascending order.
-    pub versions: Vec<u32>,
+    pub(crate) versions: Vec<u32>,
     /// Whether the reader may come after transactions that overwrote what it read, as predicate reads may under
     /// repeatable read.
-    pub loose: bool,
+    pub(crate) loose: bool,
 }
 
 /// Something that transactions read and overwrite, with an unknown version order.
@@ -132,17 +132,17 @@ pub enum Isolation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Forced {
     /// The tag of the object.
-    pub tag: u32,
-    pub order: Order,
+    pub(crate) tag: u32,
+    pub(crate) order: Order,
     /// The cycle that the contrary would close, given what is known and was forced before. Empty if a read has no other
     /// explanation left.
-    pub because: Vec<Arc>,
+    pub(crate) because: Vec<Arc>,
 }
 
 /// One of the two ways to make a choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Order {
+pub(crate) enum Order {
     /// The first transaction wrote the object before the second did.
     Before(u32, u32),
     /// The first transaction's version was already there when the second read.
@@ -161,13 +161,13 @@ pub enum Order {
 pub struct Refutation {
     /// The forced choices that the contradiction rests on, each after those that it rests on itself.
     pub forced: Vec<Forced>,
-    pub end: Contradiction,
+    pub(crate) end: Contradiction,
 }
 
 /// How a refutation ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Contradiction {
+pub(crate) enum Contradiction {
     /// A forbidden cycle of known and forced orders.
     Cycle(Vec<Arc>),
     /// No version is left that explains a read.
@@ -230,7 +230,12 @@ pub fn decide(problem: &Problem, isolation: Isolation, budget: u64) -> Decision 
 }
 
 /// Like [`decide`], but gives up soon after `stop` returns true. `stop` is called between slices of some milliseconds.
-pub fn decide_until(problem: &Problem, isolation: Isolation, budget: u64, stop: &mut dyn FnMut() -> bool) -> Decision {
+pub(crate) fn decide_until(
+    problem: &Problem,
+    isolation: Isolation,
+    budget: u64,
+    stop: &mut dyn FnMut() -> bool,
+) -> Decision {
     let mut budget = Budget::new(budget, stop);
     let mut graph = match Graph::new(problem, isolation) {
         Ok(graph) => graph,
