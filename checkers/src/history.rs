@@ -38,6 +38,7 @@ pub struct Operation<I, O> {
     pub invoke: u64,
     /// When the call completed or the client gave up, in nanoseconds.
     pub complete: Option<u64>,
+    /// The request, such as a write with its value.
     pub input: I,
     /// The answer. Without it or without `complete`, the outcome is unknown.
     pub output: Option<O>,
@@ -53,6 +54,7 @@ impl<I, O> Operation<I, O> {
 /// One step of a transaction, with its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
 pub enum Micro {
     /// Read a key-value row; `None` means that the row was absent.
     Read { key: u64, value: Option<i64> },
@@ -80,8 +82,11 @@ pub enum Micro {
 pub enum Predicate {
     /// Every row that exists.
     Any,
+    /// A value equal to this one.
     Equal(i64),
+    /// A value strictly above this one.
     Greater(i64),
+    /// A value strictly below this one.
     Less(i64),
     /// A value that leaves `remainder` when divided by `divisor`.
     Modulo {
@@ -120,6 +125,7 @@ impl std::fmt::Display for Predicate {
     }
 }
 
+/// What one client saw of one transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Transaction {
@@ -131,6 +137,7 @@ pub struct Transaction {
     pub invoke: u64,
     /// When the client learned the outcome or gave up, in nanoseconds.
     pub complete: Option<u64>,
+    /// Whether it committed, as far as its client knows.
     pub outcome: Outcome,
     /// The commit position at which the transaction read, as reported by the database.
     #[serde(default)]
@@ -182,7 +189,9 @@ impl Transaction {
 /// The words by which evidence refers to a call. Evidence is stored as text, so reports find the call by the same words.
 #[derive(Clone, Copy, Debug)]
 pub struct Invocation {
+    /// As in [`Operation::client`].
     pub client: u64,
+    /// As in [`Operation::invoke`].
     pub time: u64,
 }
 
@@ -197,6 +206,7 @@ impl Invocation {
         format!("client {}'s", self.client)
     }
 
+    /// The rest of a sentence that begins with [`Self::whose`], such as `invoked at 10,`.
     pub fn when(self) -> String {
         format!("invoked at {},", self.time)
     }
@@ -205,8 +215,11 @@ impl Invocation {
 /// An event of a running test, for checkers that judge a history as it grows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
+    /// A transaction has begun.
     Invoked {
+        /// The [`Transaction::id`] that it has when it is over.
         id: u64,
+        /// Its [`Transaction::invoke`].
         time: u64,
     },
     /// Its outcome became known, or its client gave up.
@@ -221,6 +234,7 @@ pub struct History {
     /// Whether `invoke` and `complete` are times. If not, they only order the transactions of each client, and
     /// real-time guarantees cannot be checked.
     pub timed: bool,
+    /// How the file spells clients, keys and values.
     pub names: Names,
 }
 
@@ -246,6 +260,7 @@ pub struct Names {
 pub struct HistoryError {
     /// The line, from 1. For a history in memory, the operation's position, from 1.
     pub line: usize,
+    /// What is wrong there, for people.
     pub reason: String,
 }
 

@@ -5,6 +5,7 @@
 //! simulations, recorded files and its own tests. Each is sound: it never accuses a correct database, even if clients
 //! do not know the outcome of some calls. The description of each module says what it assumes about the database.
 
+#![warn(missing_docs)]
 #![cfg_attr(not(feature = "command"), allow(dead_code, unused_imports, reason = "much serves only the command line"))]
 
 pub mod bank;
@@ -29,6 +30,7 @@ pub mod workloads;
 
 use serde::Serialize;
 
+/// The proof that a history is impossible under a model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
     /// The name of the checker, e.g. `raft`.
@@ -53,7 +55,12 @@ pub enum OperationRef {
     /// The transaction with this id. Texts write it as `T12`.
     Transaction(u64),
     /// The last operation that the client has invoked until the time `at`. Calls on objects have no id.
-    Call { client: u64, at: u64 },
+    Call {
+        /// As in [`history::Operation::client`].
+        client: u64,
+        /// In nanoseconds of the history's clock.
+        at: u64,
+    },
 }
 
 impl Violation {
@@ -75,6 +82,7 @@ impl std::fmt::Display for Violation {
 
 impl std::error::Error for Violation {}
 
+/// The answer of each checker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Verdict {
     /// The history does not contradict the model.
@@ -85,14 +93,21 @@ pub enum Verdict {
     /// The history is impossible under the model.
     Fail(Violation),
     /// The search stopped before the answer was certain.
-    GaveUp { reason: String, comparisons: u64 },
+    GaveUp {
+        /// What ran out or was missing, for people.
+        reason: String,
+        /// How many were made until then.
+        comparisons: u64,
+    },
 }
 
 impl Verdict {
+    /// False also if the search gave up.
     pub fn is_pass(&self) -> bool {
         matches!(self, Self::Pass { .. })
     }
 
+    /// `None` also if the search gave up.
     pub fn violation(&self) -> Option<&Violation> {
         match self {
             Self::Fail(violation) => Some(violation),

@@ -78,6 +78,7 @@ pub struct Prunings {
     /// Only operations on the same part of the object as the next return are tried. This matters only if parts are
     /// declared but not checked apart.
     pub independence: bool,
+    /// Which pending operation is tried first.
     pub order: Order,
 }
 
@@ -111,12 +112,14 @@ impl Default for Prunings {
     }
 }
 
+/// The limits and the techniques of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The maximum number of configurations to explore, over all parts.
     pub configurations: u64,
     /// About how many bytes the search may take, over all open parts.
     pub bytes: usize,
+    /// They change the cost of a decision, but never its result.
     pub prunings: Prunings,
     /// Whether the parts that the model declares are checked apart.
     pub split: bool,
@@ -149,6 +152,7 @@ impl Default for Options {
 /// Whether a history is linearizable.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Decision<M: Model> {
+    /// Some order explains all answers.
     Linearizable {
         /// An order that explains the history, as indices into it. It has every operation that returned, and those of
         /// unknown outcome that took effect.
@@ -156,6 +160,7 @@ pub enum Decision<M: Model> {
         /// How many configurations were explored.
         explored: u64,
     },
+    /// No order explains all answers.
     Illegal(Box<Illegal<M>>),
     /// The search stopped before it was decided.
     Unknown {
@@ -167,10 +172,12 @@ pub enum Decision<M: Model> {
 }
 
 impl<M: Model> Decision<M> {
+    /// False also if the search was cut off.
     pub fn is_linearizable(&self) -> bool {
         matches!(self, Self::Linearizable { .. })
     }
 
+    /// `None` also if the search was cut off.
     pub fn illegal(&self) -> Option<&Illegal<M>> {
         match self {
             Self::Illegal(illegal) => Some(illegal),
@@ -203,6 +210,7 @@ pub struct Illegal<M: Model> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Frontier<M: Model> {
     pub(crate) state: M,
+    /// It differs from the answer that the operation has got.
     pub answer: M::Ret,
 }
 

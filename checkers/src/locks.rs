@@ -13,11 +13,13 @@ use crate::Violation;
 pub struct Lock<'a> {
     /// The gateway, and the client.
     pub owner: (u64, u64),
+    /// The locked key, or the first key of a range.
     pub key: &'a [u8],
     /// The first key behind a range. `None` for one key.
     pub end: Option<&'a [u8]>,
     /// From 0 for ACCESS SHARE to 7 for ACCESS EXCLUSIVE.
     pub mode: u8,
+    /// False while its owner waits for it.
     pub is_granted: bool,
 }
 
@@ -34,6 +36,7 @@ impl Lock<'_> {
     }
 }
 
+/// Checks all entries that a lock table has at one moment.
 pub fn check(locks: &[Lock<'_>]) -> Result<(), Violation> {
     let fail = |anomaly: &str, message| {
         Err(Violation {

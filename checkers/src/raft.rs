@@ -90,6 +90,7 @@ impl Node {
     }
 }
 
+/// Follows one Raft group. Nodes are numbered from 0, and a report that breaks a safety property returns the [`Violation`].
 #[derive(Debug)]
 pub struct Monitor {
     nodes: Vec<Node>,
@@ -135,10 +136,12 @@ impl Monitor {
         }
     }
 
+    /// How many checks were made so far; 0 means that nothing was tested.
     pub fn comparisons(&self) -> u64 {
         self.comparisons
     }
 
+    /// The highest index that any node has reported as committed.
     pub fn highest_committed(&self) -> u64 {
         self.committed.len() as u64
     }

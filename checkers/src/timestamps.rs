@@ -12,6 +12,7 @@ use crate::{OperationRef, Verdict, Violation};
 /// The time of the last commit at or before a position, as a node reports it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stamp {
+    /// A commit position.
     pub position: u64,
     /// In the unit of [`Resolved::time`].
     pub time: u64,
@@ -24,6 +25,7 @@ pub struct Resolved {
     pub time: u64,
     /// The commit position that it stood for.
     pub position: u64,
+    /// Who asked, for the evidence.
     pub client: u64,
     /// When the client got the answer, in nanoseconds.
     pub at: u64,

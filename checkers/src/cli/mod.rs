@@ -255,6 +255,7 @@ fn exit_code(answer: Answer) -> u8 {
     }
 }
 
+/// Runs the program `checkers` with the arguments of this process.
 pub fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Check(arguments) => check::run(&arguments),

@@ -4,9 +4,11 @@
 
 const FRAME: &str = include_str!("frame.html");
 
+/// What [`page`] puts into the frame.
 pub struct Parts<'a> {
     /// Plain text, which is escaped here.
     pub title: &'a str,
+    /// CSS.
     pub style: &'a str,
     /// HTML.
     pub body: &'a str,

@@ -39,6 +39,7 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// The verdict as reports spell it, such as `violated`.
     pub fn word(self) -> &'static str {
         match self {
             Self::Holds => "holds",
@@ -49,25 +50,32 @@ impl Answer {
     }
 }
 
+/// A judgement in words. It serializes to one result of `checkers check --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Report {
     /// The name of the file or stream.
     pub(crate) source: String,
     /// The worst verdict of all questions.
     pub verdict: Answer,
+    /// One line, such as `3 operations of a register: not linearizable`.
     pub summary: String,
+    /// The details, with the evidence of each violation.
     #[serde(flatten)]
     pub about: About,
 }
 
+/// The part of a [`Report`] that depends on the kind of history.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum About {
+    /// Whether calls are linearizable.
     Objects(ObjectsReport),
+    /// Which levels of isolation hold.
     Transactions(TransactionsReport),
 }
 
 impl Report {
+    /// The lines that `checkers check` prints.
     pub fn text(&self) -> String {
         let mut text = format!("{}: {}\n", self.source, self.summary);
         let lines = match &self.about {

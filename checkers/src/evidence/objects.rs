@@ -12,6 +12,7 @@ use crate::history::Outcome;
 /// How many calls before the impossible one are printed.
 const TOLD: usize = 10;
 
+/// The size of a history of calls, and why it is not linearizable.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ObjectsReport {
     pub(crate) model: ModelName,
@@ -68,6 +69,7 @@ pub(crate) struct Frontier {
     pub answer: String,
 }
 
+/// Describes what [`crate::formats::judge`] has decided. `source` names the history in the report.
 pub fn report(source: &str, objects: &Objects, judged: &Judged) -> Report {
     let calls = &objects.calls;
     let keys: BTreeSet<u64> = calls.iter().filter_map(|call| call.key).collect();

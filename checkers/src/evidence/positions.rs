@@ -16,6 +16,7 @@ const SERIAL: [(Level, Level); 3] = [
     (Level::StrongSnapshotIsolation, Level::StrictSerializable),
 ];
 
+/// The verdict on one level, if commits are in the order that the database has reported.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PositionsReport {
     pub(crate) level: Level,

@@ -8,6 +8,7 @@ use super::{About, Answer, PositionsReport, Report, count, shortened};
 use crate::history::{History, Micro, Names, Outcome, Predicate};
 use crate::transactions::{Edge, Finding, Judgement, Level, Object, Why};
 
+/// The size of a history of transactions, the verdict on each level, and the anomalies.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TransactionsReport {
     pub(crate) transactions: usize,
@@ -27,9 +28,12 @@ pub struct TransactionsReport {
     pub(crate) positions_skipped: Option<String>,
 }
 
+/// One row of the table of levels.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LevelReport {
+    /// One of those that were asked for.
     pub level: Level,
+    /// [`Answer::Vacuous`] in place of [`Answer::Holds`] if no transaction is known to have committed.
     pub verdict: Answer,
     /// The violating anomaly's index in the report.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,6 +80,7 @@ pub fn default_levels(history: &History) -> Vec<Level> {
     Level::ALL.into_iter().filter(told).collect()
 }
 
+/// Describes what [`crate::transactions::judge`] has decided. `source` names the history in the report.
 pub fn report(source: &str, history: &History, judgement: &Judgement) -> Report {
     let sessions: BTreeSet<u64> = history.transactions.iter().map(|transaction| transaction.client).collect();
     // A level that holds only because nothing is known to have committed is reported as vacuous.

@@ -49,6 +49,7 @@ pub(crate) const TRANSACTIONS_SCHEMA: &str = include_str!("../../schema/transact
 /// The JSON schema of a line of a history of operations.
 pub(crate) const OPERATIONS_SCHEMA: &str = include_str!("../../schema/operations.schema.json");
 
+/// The syntax of a history file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
@@ -66,6 +67,7 @@ pub enum Format {
 }
 
 impl Format {
+    /// In the order in which messages list them.
     pub const ALL: [Self; 5] = [Self::Jsonl, Self::Edn, Self::JepsenLog, Self::EtcdLog, Self::KvLog];
 
     /// The name on the command line.
@@ -183,6 +185,7 @@ fn shortened(reason: String) -> String {
 /// A history as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Written {
+    /// The content of the file.
     pub text: String,
     /// What the format could not express, one sentence each.
     pub losses: Vec<String>,

@@ -20,17 +20,21 @@ use crate::linearizability::{
 #[derive(Clone, Debug, PartialEq)]
 pub struct Judged {
     pub(crate) model: ModelName,
+    /// The verdict, with its proof.
     pub decided: Decided,
     /// How many configurations the search explored.
     pub explored: u64,
 }
 
+/// Whether calls are linearizable. Calls are indices into [`Objects::calls`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Decided {
+    /// Some order explains all answers.
     Linearizable {
         /// A possible linearization.
         order: Vec<usize>,
     },
+    /// No order explains all answers.
     Illegal(Stuck),
     /// The search ended before the answer was certain.
     Unknown {

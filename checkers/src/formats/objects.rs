@@ -12,6 +12,7 @@ use super::scalar::Scalar;
 use super::wrong;
 use crate::history::{HistoryError, Names, Outcome};
 
+/// What a call asks its object to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -93,6 +94,7 @@ impl Kind {
     }
 }
 
+/// The type of object that a history is judged as, which `--model` chooses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ModelName {
@@ -141,6 +143,7 @@ impl ModelName {
         }
     }
 
+    /// The inverse of [`Self::name`].
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|model| model.name() == name)
     }
@@ -178,6 +181,7 @@ impl std::fmt::Display for ModelName {
     }
 }
 
+/// One request to an object, and its answer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Call {
     /// The line in the file, from 1.
@@ -186,17 +190,21 @@ pub struct Call {
     pub client: u64,
     /// The object's key, if the history has several objects.
     pub key: Option<u64>,
+    /// It decides the shapes of `value` and `output`.
     pub kind: Kind,
     /// The argument: null, a scalar, two scalars for `cas`, or a list of steps for `txn`.
     pub value: Value,
+    /// When the call began, on the clock of the history.
     pub invoke: u64,
     /// When the call completed or the client gave up.
     pub complete: Option<u64>,
     /// The answer; null unless the call is known to have succeeded.
     pub output: Value,
+    /// Whether the call took effect, as far as its client knows.
     pub outcome: Outcome,
 }
 
+/// A history of calls on one object, or on one for each key.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Objects {
     /// The model that the file names, if any.
@@ -205,6 +213,7 @@ pub struct Objects {
     pub initial: Option<Value>,
     /// In the order of the file.
     pub calls: Vec<Call>,
+    /// How the file spells clients and keys.
     pub names: Names,
 }
 

@@ -37,13 +37,16 @@ pub enum Pairs {
 pub enum Reading {
     /// Calls of objects or transactions, with notes on what the reader assumed.
     Recorded(Recorded, Vec<String>),
+    /// Operations that are judged by counting, such as those of a bank.
     Workload(History),
     /// Calls of objects that do not show what their [`Pairs`] are. If they are linearizable as values, they are so with
     /// keys too.
     Ambiguous {
+        /// The history if each pair is one value.
         values: Objects,
         /// `None` if some call would lack its key.
         keys: Option<Objects>,
+        /// What the reader assumed, one sentence each.
         notes: Vec<String>,
     },
 }

@@ -97,6 +97,7 @@ pub fn values(bytes: &[u8]) -> Result<Vec<(usize, String)>, HistoryError> {
     Values::new(&text).map(|value| value.map(|(line, value)| (line, value.to_owned()))).collect()
 }
 
+/// A reader that takes one line at a time, and checks it against the earlier ones.
 #[derive(Default)]
 pub struct Stream {
     line: usize,
@@ -113,6 +114,7 @@ pub struct Stream {
 }
 
 impl Stream {
+    /// A reader before line 1.
     pub fn new() -> Self {
         Self::default()
     }

@@ -35,10 +35,12 @@ use crate::history::{Event, History, Micro, Outcome, Predicate, Transaction};
 use crate::transactions::Level;
 use database::{Commit, Database, View, Write};
 
+/// The database and the workload that make a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The level that the database guarantees.
     pub level: Level,
+    /// The length of the history.
     pub transactions: usize,
     /// How many clients there are. Each runs one transaction at a time.
     pub clients: u64,
@@ -168,6 +170,7 @@ pub struct Run<'a> {
     next: i64,
 }
 
+/// Makes a history that satisfies [`Options::level`]. The same seed gives the same history.
 pub fn generate(options: &Options, seed: u64) -> Generated {
     let mut run = Run::new(options, seed);
     let mut transactions = Vec::with_capacity(options.transactions);
@@ -202,6 +205,7 @@ impl Iterator for Run<'_> {
 }
 
 impl<'a> Run<'a> {
+    /// Starts the run of which [`generate`] returns the whole history.
     pub fn new(options: &'a Options, seed: u64) -> Self {
         let clients = options.clients.max(1);
         let keys = || (0..options.keys.max(1)).map(|key| (key, 0)).collect();

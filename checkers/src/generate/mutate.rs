@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::{Generated, Random};
 use crate::history::{Micro, Outcome, Transaction};
 
+/// A mistake of a database that [`mutate`] writes into a correct history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mutation {
     /// A read returns an older version.
@@ -37,6 +38,7 @@ pub enum Mutation {
 }
 
 impl Mutation {
+    /// In the order in which the command line lists them.
     pub const ALL: [Self; 12] = [
         Self::StaleRead,
         Self::LostUpdate,
@@ -76,6 +78,7 @@ impl Mutation {
     }
 }
 
+/// What [`mutate`] has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Done {
     pub(crate) mutation: Mutation,

@@ -3,10 +3,12 @@
 use rand_core::{Rng as _, SeedableRng as _};
 use rand_xoshiro::SplitMix64;
 
+/// Pseudorandom numbers (`SplitMix64`).
 #[derive(Clone, Debug)]
 pub struct Random(SplitMix64);
 
 impl Random {
+    /// The same seed gives the same numbers on each machine.
     pub fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))
     }

@@ -6,6 +6,7 @@ use crate::Violation;
 /// What a node writes about itself, apart from its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HardState {
+    /// The latest term that the node has seen.
     pub term: u64,
     /// The candidate that it has voted for in this term.
     pub vote: Option<usize>,

@@ -13,6 +13,7 @@ use crate::Violation;
 /// A candidate asks a node for its vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
+    /// The node that asks.
     pub candidate: usize,
     /// The term that the candidate wants to lead.
     pub term: u64,
@@ -25,6 +26,7 @@ pub struct VoteRequest {
 /// What a node is when it takes a [`VoteRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Voter {
+    /// The latest term that the node has seen.
     pub term: u64,
     /// Whether it has voted in this term.
     pub has_voted: bool,

@@ -151,6 +151,7 @@ pub struct Expected {
 /// What COMMIT must do.
 #[derive(Debug)]
 pub enum Ending {
+    /// It succeeds, and leaves this state.
     Commits(Database),
     /// A statement has failed, so COMMIT rolls back without an error.
     RollsBack,
@@ -173,6 +174,7 @@ impl Refusal {
 }
 
 impl Database {
+    /// Opens a transaction on a copy of this state.
     pub fn begin(&self) -> Transaction {
         Transaction { database: self.clone(), savepoints: Vec::new(), has_failed: false }
     }
@@ -233,6 +235,7 @@ impl Transaction {
         Some(after)
     }
 
+    /// Runs the deferred checks, and tells how COMMIT must end.
     pub fn commit(self) -> Ending {
         if self.has_failed {
             return Ending::RollsBack;

@@ -5,11 +5,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The content of a column in one row. `None` is NULL.
 pub type Value = Option<i64>;
 
 /// The values of a row, in the order of [`Column`].
 pub type Row = [Value; 4];
 
+/// The four columns that each table has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Column {
@@ -26,6 +28,7 @@ pub enum Column {
 /// A statement of a transaction. Tables count from 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
 pub enum Action {
     /// Inserts rows. Each has an id, a team and a code.
     Insert { table: u8, rows: Vec<[Value; 3]> },
@@ -49,7 +52,9 @@ pub enum Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub struct Change {
+    /// The left side of `SET column = …`.
     pub column: Column,
+    /// The right side.
     pub to: Operand,
 }
 
@@ -57,6 +62,7 @@ pub struct Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Operand {
+    /// A constant.
     Value(Value),
     /// The value of a column plus a number.
     Sum(Column, i64),
@@ -74,12 +80,17 @@ pub enum Filter {
     Neither(Vec<Test>),
 }
 
+/// A condition on one column. A comparison with NULL is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Test {
+    /// `column = value`
     Equal(Column, Value),
+    /// `column < value`
     Less(Column, Value),
+    /// `column > value`
     Greater(Column, Value),
+    /// `column IS NULL`
     IsNull(Column),
 }
 
@@ -87,18 +98,22 @@ pub enum Test {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub struct Order {
+    /// The column of ORDER BY.
     pub column: Column,
+    /// Whether the greatest value comes first.
     pub descending: bool,
 }
 
 /// The answer to a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
+    /// The result of a SELECT, in the order in which it came.
     Rows(Vec<Row>),
     /// How many rows matched, or were written.
     Count(u64),
     /// The statement was about savepoints and succeeded.
     Done,
+    /// The statement failed.
     Refused(Refusal),
 }
 

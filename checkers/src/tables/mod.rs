@@ -33,6 +33,7 @@ use crate::Verdict;
 use crate::history;
 use replay::Replay;
 
+/// The level at which a transaction runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Isolation {
@@ -50,11 +51,14 @@ pub enum Isolation {
 pub struct Transaction {
     /// Its client, times, outcome and positions. Its reads and writes are not used.
     pub record: history::Transaction,
+    /// Its statements and their answers.
     pub body: Body,
 }
 
+/// What a transaction did in SQL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Body {
+    /// It decides at which snapshots the model runs the statements.
     pub isolation: Isolation,
     /// The statements that were answered.
     pub statements: Vec<Statement>,
@@ -67,10 +71,12 @@ impl Body {
     }
 }
 
+/// One statement that was sent, and its answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
     /// The statement as people know it, for the evidence.
     pub text: String,
+    /// The statement as the model runs it.
     pub action: Action,
     /// A number that the statement writes to the column [`Column::Stamp`] of its rows.
     pub stamp: i64,
@@ -78,6 +84,7 @@ pub struct Statement {
     pub sent: u64,
     /// The position at which it read. For a refusal, that of the statement before.
     pub snapshot: u64,
+    /// What the database said, which the model must confirm.
     pub answer: Answer,
 }
 

@@ -6,8 +6,10 @@ use serde::{Serialize, Serializer};
 
 use super::level::Level;
 
+/// An observation that some levels forbid, with its proof.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Anomaly {
+    /// It decides which levels are [violated](Name::violates).
     pub name: Name,
     /// One sentence that says what happened.
     pub message: String,
@@ -45,10 +47,12 @@ pub enum Name {
     LostUpdate,
     /// A cycle of dependencies.
     Cycle {
+        /// Which dependencies on data the cycle has.
         class: Class,
         /// Whether there is an anti-dependency of a predicate read (that could not be avoided). The class [`Class::G2`]
         /// is then called `G2`, and without one `G2-item`.
         predicate: bool,
+        /// Whether the cycle needs the order of a session or real time.
         through: Through,
     },
 }
@@ -210,18 +214,24 @@ impl Serialize for Name {
     }
 }
 
+/// A dependency that orders two transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Edge {
     /// The earlier transaction, as an index into [`crate::history::History::transactions`].
     pub from: usize,
+    /// The later transaction, as such an index.
     pub to: usize,
+    /// The observation that proves the order.
     pub why: Why,
 }
 
+/// What a dependency is about. Rows and lists have separate keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Object {
+    /// The row with this key.
     Row(u64),
+    /// The list with this key.
     List(u64),
 }
 
@@ -229,6 +239,7 @@ pub enum Object {
 /// element (`None`: empty).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
 pub enum Why {
     /// The second overwrote a version of the first.
     Ww {

@@ -9,6 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
+/// A promise about what concurrent transactions can observe. `docs/simulator/anomalies.md` lists what each forbids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {

@@ -55,6 +55,7 @@ pub enum Finding {
     },
 }
 
+/// The result of [`judge`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Judgement {
     /// Those that violate a requested level come first, and among them the gravest.
@@ -118,8 +119,10 @@ impl Judgement {
     }
 }
 
+/// What [`judge`] decides, and how much work it may do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
+    /// Those to decide; by default [`Level::ALL`].
     pub levels: Vec<Level>,
     /// The maximum number of steps, of some nanoseconds each, of one search for an unobserved version order. There may
     /// be one search for every level from repeatable read on, and one for the versions of absent rows under [read

@@ -68,8 +68,10 @@ pub enum Recency {
     RealTime,
 }
 
+/// The rules of a level, in terms of positions. [`Options::of`] gives those of a [`Level`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
+    /// Which earlier commits a snapshot must include.
     pub recency: Recency,
     /// Whether two writers of one key must not overlap.
     pub first_committer_wins: bool,
@@ -112,6 +114,7 @@ pub struct Kept {
     pub running: usize,
     /// Rows, of which the newest version is kept.
     pub rows: usize,
+    /// Lists, of which the whole content is kept.
     pub lists: usize,
     /// Elements of all lists.
     pub elements: usize,
@@ -193,6 +196,7 @@ pub struct Checker<T> {
 }
 
 impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
+    /// A checker before the first event of a history.
     pub fn new(options: Options) -> Self {
         Self {
             options,
@@ -266,6 +270,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
         self.violation.as_ref()
     }
 
+    /// How much the checker holds in memory now.
     pub fn kept(&self) -> Kept {
         Kept {
             waiting: self.waiting.len(),

@@ -49,6 +49,7 @@ pub enum Workload {
 }
 
 impl Workload {
+    /// In the order in which messages list them.
     pub const ALL: &[Self] =
         &[Self::Bank, Self::Set, Self::UniqueIds, Self::Queue, Self::Counter, Self::EventualCounter, Self::Kafka];
 
@@ -75,6 +76,7 @@ impl Workload {
         }
     }
 
+    /// The workload with this [name](Self::name) or alias.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|workload| workload.name() == name || workload.aliases().contains(&name))
     }

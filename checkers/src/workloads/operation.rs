@@ -78,6 +78,7 @@ impl History {
         Ok(Self::new(workload, operations, Vec::new()))
     }
 
+    /// The workload that the file was read as.
     pub fn workload(&self) -> Workload {
         self.workload
     }

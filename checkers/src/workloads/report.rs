@@ -9,12 +9,14 @@ use super::{Anomaly, History, Options, Workload};
 use crate::evidence::{Answer, count};
 use crate::history::Outcome;
 
+/// The result of [`super::judge`]. It serializes to one result of `checkers check --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "kind", rename = "workload")]
 #[non_exhaustive]
 pub struct Report {
     /// The name of the file.
     pub(crate) source: String,
+    /// Allowed anomalies do not make it [`Answer::Violated`].
     pub verdict: Answer,
     pub(crate) summary: String,
     /// The name of the workload.
@@ -40,9 +42,11 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Found {
+    /// The anomaly of which these are the cases.
     pub name: Anomaly,
     /// Whether the anomaly is no violation.
     pub allowed: bool,
+    /// The number of all cases, also of those without an example.
     pub count: usize,
     /// The first few cases.
     pub examples: Vec<Example>,
@@ -52,6 +56,7 @@ pub struct Found {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Example {
+    /// One sentence that says what happened.
     pub message: String,
     /// The lines of the operations that show the case.
     pub lines: Vec<usize>,
@@ -114,6 +119,7 @@ impl Report {
         if counts.is_empty() { facts.join(", ") } else { format!("{}; {}", facts.join(", "), counts.join(", ")) }
     }
 
+    /// The lines that `checkers check` prints.
     pub fn text(&self) -> String {
         let mut lines = vec![format!("{}: {}", self.source, self.summary), format!("  {}", self.facts())];
         for found in &self.anomalies {

@@ -12,6 +12,8 @@
 //! Each of the two modules turns its trait into a [`sim_core::System`], so sweeps, traces and shrinking are those of the
 //! simulator's core.
 
+#![warn(missing_docs)]
+
 mod cli;
 mod disk;
 pub mod nodes;

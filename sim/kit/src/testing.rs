@@ -11,6 +11,7 @@ const RECHECK_EVERY: u64 = 20;
 /// A seed that has failed. It is displayed as its whole report.
 #[derive(Clone, Debug)]
 pub struct Failure {
+    /// `--seed` plays it again.
     pub seed: u64,
     /// The kind of failure, like `safety/recovery/lost`.
     pub signature: String,

@@ -121,6 +121,7 @@ impl Bars {
     }
 }
 
+/// The HTML page for calls. `report` must be that of the same `objects` and `judged`.
 pub fn objects(report: &Report, objects: &Objects, judged: &Judged) -> String {
     let names: &Names = &objects.names;
     let (mut clients, mut keys, mut bars) = (Places::default(), Places::default(), Bars::default());
@@ -155,6 +156,7 @@ pub fn objects(report: &Report, objects: &Objects, judged: &Judged) -> String {
     render(&data)
 }
 
+/// The HTML page for transactions. `report` must be that of the same `history` and `judgement`.
 pub fn transactions(report: &Report, history: &History, judgement: &Judgement) -> String {
     let names: &Names = &history.names;
     let (mut clients, mut keys, mut bars) = (Places::default(), Places::default(), Bars::default());

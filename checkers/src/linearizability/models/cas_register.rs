@@ -11,6 +11,7 @@ use crate::linearizability::{Call, Unique};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CasRegister(pub Option<i64>);
 
+/// A request to a [`CasRegister`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -27,11 +28,13 @@ pub enum Op {
     },
 }
 
+/// An answer of a [`CasRegister`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {
     /// The value, `None` if there is none.
     Value(Option<i64>),
+    /// Answers a plain write, which always succeeds.
     Written,
     /// Whether the comparison held, so that the new value is set.
     Compared(bool),

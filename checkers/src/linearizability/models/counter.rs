@@ -10,6 +10,7 @@ use crate::linearizability::{Call, Unique};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Counter(pub i64);
 
+/// A request to a [`Counter`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -21,10 +22,13 @@ pub enum Op {
     AddAndGet(i64),
 }
 
+/// An answer of a [`Counter`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {
+    /// The initial value plus all additions so far.
     Value(i64),
+    /// Answers an addition, without telling the sum.
     Added,
 }
 

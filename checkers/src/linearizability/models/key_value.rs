@@ -13,8 +13,10 @@ use crate::linearizability::{Call, Unique};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyValue(pub BTreeMap<String, String>);
 
+/// A request to a [`KeyValue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
 pub enum Op {
     /// Returns [`Ret::Value`].
     Get {
@@ -43,10 +45,13 @@ impl Op {
     }
 }
 
+/// An answer of a [`KeyValue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {
+    /// Empty for a missing key.
     Value(String),
+    /// Answers a put or an append.
     Done,
 }
 

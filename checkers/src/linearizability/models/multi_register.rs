@@ -17,7 +17,9 @@ pub struct MultiRegister(pub BTreeMap<String, i64>);
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Step {
+    /// Reads the register of this name.
     Read(String),
+    /// Sets the register of this name.
     Write(String, i64),
 }
 

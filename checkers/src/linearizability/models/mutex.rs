@@ -8,9 +8,11 @@ use crate::linearizability::model::Hints;
 /// `Mutex::default()` is free.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Mutex {
+    /// Whether somebody has acquired it, and nobody has released it since.
     pub held: bool,
 }
 
+/// A request to a [`Mutex`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -20,6 +22,7 @@ pub enum Op {
     Release,
 }
 
+/// An answer of a [`Mutex`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {

@@ -12,6 +12,7 @@ use crate::linearizability::{Call, Unique};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Queue(pub VecDeque<i64>);
 
+/// A request to a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -21,6 +22,7 @@ pub enum Op {
     Dequeue,
 }
 
+/// An answer of a [`Queue`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {

@@ -11,6 +11,7 @@ use crate::linearizability::{Call, Unique};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Register(pub Option<i64>);
 
+/// A request to a [`Register`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -31,6 +32,7 @@ pub enum Op {
     Delete,
 }
 
+/// An answer of a [`Register`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {

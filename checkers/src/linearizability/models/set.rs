@@ -9,9 +9,11 @@ use crate::linearizability::model::Hints;
 use crate::linearizability::sources::{Access, unwritten};
 use crate::linearizability::{Call, Unique};
 
+/// The state is the elements that were added and not removed since.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Set(pub BTreeSet<i64>);
 
+/// A request to a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Op {
@@ -25,11 +27,13 @@ pub enum Op {
     Read,
 }
 
+/// An answer of a [`Set`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ret {
     /// Whether the element was new ([`Op::Add`]) or there.
     Was(bool),
+    /// The whole set.
     Elements(BTreeSet<i64>),
 }
 

@@ -63,8 +63,11 @@ pub enum Kind {
 /// One transaction precedes another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct Arc {
+    /// The earlier transaction, below [`Problem::vertices`].
     pub from: u32,
+    /// The later transaction.
     pub to: u32,
+    /// It decides which cycles through the arc are forbidden.
     pub kind: Kind,
     /// Whatever the caller needs to explain the arc. An arc that the search found has the tag of its object.
     pub tag: u32,
@@ -205,6 +208,7 @@ impl Refutation {
     }
 }
 
+/// The result of [`decide`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Decision {
@@ -213,9 +217,11 @@ pub enum Decision {
         /// By object: its versions in such an order, as indices into [`Object::versions`].
         orders: Vec<Vec<u32>>,
     },
+    /// Each version order has a forbidden cycle.
     Impossible(Refutation),
     /// The search was cut off.
     Unknown {
+        /// What ran out.
         reason: String,
         /// How many choices were still open.
         unresolved: usize,

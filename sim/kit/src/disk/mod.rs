@@ -48,6 +48,7 @@ impl Disk {
         Ok(file)
     }
 
+    /// Whether a file or a directory has this name now, even if the name is not durable yet.
     pub fn exists(&self, path: impl AsRef<Path>) -> io::Result<bool> {
         let path = plain(path)?;
         Ok(path.is_empty() || self.0.get()?.disk.exists(&path).map_err(to_io)?)

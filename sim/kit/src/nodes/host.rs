@@ -27,6 +27,7 @@ pub(super) enum Effect<N: Node> {
 }
 
 impl<N: Node> Host<N> {
+    /// The number of this node, from 1. It stays the same after a restart.
     pub fn id(&self) -> NodeId {
         self.id
     }
@@ -46,6 +47,7 @@ impl<N: Node> Host<N> {
         below(&mut self.dice, bound)
     }
 
+    /// The node's own disk, which outlives its processes.
     pub fn disk(&self) -> Disk {
         Disk::of(&self.process)
     }

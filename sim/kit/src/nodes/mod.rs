@@ -45,8 +45,10 @@ type Response<N> = <<N as Node>::Workload as Workload>::Response;
 pub trait Node: Sized + 'static {
     /// What nodes send to each other.
     type Message: Clone + Debug;
+    /// Decides the types of requests and responses, such as [`Register`](crate::workloads::register::Register).
     type Workload: Workload;
 
+    /// The workload with its settings, such as `Transactions(Level::Serializable)`.
     const WORKLOAD: Self::Workload;
 
     /// The numbers of nodes from which a seed chooses, each from 1 to 9.
@@ -69,6 +71,7 @@ pub trait Node: Sized + 'static {
     /// Takes the request of a client. The node can [reply](Host::reply) in this call, in a later one, or never.
     fn request(&mut self, host: &mut Host<Self>, id: RequestId, request: Request<Self>) -> Result;
 
+    /// Takes a message, which may be late or a duplicate.
     fn receive(&mut self, host: &mut Host<Self>, from: NodeId, message: Self::Message) -> Result;
 
     /// Is called every 10 ms of the node's clock.

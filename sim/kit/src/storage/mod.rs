@@ -42,6 +42,7 @@ pub trait Engine: Sized + 'static {
     /// once this has returned.
     fn commit(&mut self, writes: &[Write], durable: bool) -> Result;
 
+    /// The value after all commits so far, durable or not. `None` if the key is missing.
     fn get(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>>;
 
     /// The pairs with `from <= key < to`, in the order of their keys. `from` is always less than `to`.

@@ -12,31 +12,44 @@ use super::{Call, SEARCH_BUDGET, SECOND_OPINION_CALLS, Verdict, Workload};
 /// Keys are below this. They are few, so that requests meet.
 const KEYS: u64 = 4;
 
+/// Gets, puts, deletes and scans on four keys. The map is empty at first.
 #[derive(Clone, Copy, Debug)]
 pub struct KeyValue;
 
+/// What a client asks of the map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Request {
+    /// Asks for a [`Response::Value`].
     Get {
+        /// From 0 to 3.
         key: u64,
     },
+    /// Inserts the key, or replaces its value.
     Put {
+        /// From 0 to 3.
         key: u64,
+        /// No other put of the run has this value.
         value: i64,
     },
+    /// Removes the key, which may be missing already.
     Delete {
+        /// From 0 to 3.
         key: u64,
     },
     /// Asks for the pairs with `from <= key < to`.
     Scan {
+        /// The first key of the range.
         from: u64,
+        /// The first key behind the range.
         to: u64,
     },
 }
 
+/// What a node answers to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Response {
+    /// Answers a get. `None` if the key is missing.
     Value(Option<i64>),
     /// Answers a put or a delete.
     Written,

@@ -26,7 +26,9 @@ pub trait Workload: Sized + 'static {
     /// Names the workload and its checker in reports.
     const NAME: &'static str;
 
+    /// What a client sends to a node. Traces store it.
     type Request: Clone + Debug + PartialEq + Serialize + DeserializeOwned + Send + Sync;
+    /// What a node gives to [`Host::reply`](crate::nodes::Host::reply).
     type Response: Clone + Debug;
 
     /// Draws a request. No other request of the run has this `number`. `random(n)` returns a number below `n`.
@@ -38,6 +40,7 @@ pub trait Workload: Sized + 'static {
     /// A request that writes. It shows that the nodes work again after the faults.
     fn write(&self, number: u32) -> Self::Request;
 
+    /// Whether the request can change the state.
     fn is_write(&self, request: &Self::Request) -> bool;
 
     /// Judges all calls of a run, which are in the order of their beginnings.
@@ -60,7 +63,9 @@ pub struct Call<W: Workload> {
     pub begin_us: u64,
     /// When it was answered or refused. Without this, it may have had an effect or not.
     pub end_us: Option<u64>,
+    /// What the client sent.
     pub request: W::Request,
+    /// `None` if the request was refused, or never answered.
     pub response: Option<W::Response>,
 }
 

@@ -7,20 +7,26 @@ use serde::{Deserialize, Serialize};
 
 use super::{Call, SEARCH_BUDGET, SECOND_OPINION_CALLS, Verdict, Workload};
 
+/// Reads and writes of one number.
 #[derive(Clone, Copy, Debug)]
 pub struct Register;
 
+/// What a client asks of the register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
+    /// Asks for a [`Response::Value`].
     Read,
+    /// Sets a value that no other write of the run has.
     Write(i64),
 }
 
+/// What a node answers to a [`Request`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Response {
     /// The register holds 0 at first.
     Value(i64),
+    /// Answers a write.
     Written,
 }
 

@@ -24,15 +24,20 @@ pub type Request = Vec<Step>;
 /// One list for each [`Step::Read`], in their order.
 pub type Response = Vec<Vec<i64>>;
 
+/// One operation of a transaction, which has up to four.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Step {
     /// Reads a list, with the transaction's own appends. All lists are empty at first.
     Read {
+        /// Names the list, from 0 to 4.
         key: u64,
     },
+    /// Adds an element at the end of a list.
     Append {
+        /// Names the list, from 0 to 4.
         key: u64,
+        /// No other append of the run has this element.
         element: i64,
     },
 }
