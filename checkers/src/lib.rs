@@ -115,3 +115,8 @@ impl Verdict {
         }
     }
 }
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/simulator/checkers.md")]
+#[doc = include_str!("../../docs/simulator/history-formats.md")]
+struct UserDocs;

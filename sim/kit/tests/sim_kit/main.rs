@@ -3,6 +3,7 @@
 mod faults;
 mod nodes;
 mod storage;
+mod tutorial;
 
 #[track_caller]
 fn assert_found(failure: Option<sim_kit::Failure>, signature: &str) {
