@@ -47,6 +47,8 @@ pub struct Model {
     pub answer: Vec<Said>,
     /// How many columns the last request has described, if it was a Describe.
     pub described_columns: Option<usize>,
+    /// Whether the batch has called a function that the past refuses. That error has the code of changed columns.
+    pub is_past_refused: bool,
 }
 
 /// What the sessions share. The default is the state after the setup.

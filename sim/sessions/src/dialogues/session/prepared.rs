@@ -193,7 +193,9 @@ impl Model {
             client.check(oids == vec![INTEGER; count], || format!("{count} columns of integers, not {oids:?}"))?;
         }
         let (letter, expected) = match answer.iter().find(|said| matches!(said, Said::Error(_))) {
-            Some(Said::Error(state)) if state == CHANGED_COLUMNS => (b'R', "RevalidateCachedQuery"),
+            Some(Said::Error(state)) if state == CHANGED_COLUMNS && !self.is_past_refused => {
+                (b'R', "RevalidateCachedQuery")
+            }
             Some(Said::Error(state)) if state == "23505" => (b'n', "t_pkey"),
             _ => return Ok(()),
         };

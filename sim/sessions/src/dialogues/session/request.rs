@@ -159,7 +159,7 @@ impl Batch {
 impl Model {
     /// The model after a batch, with the answer. `None` if that is unspecified.
     pub fn after(&self, batch: &Batch) -> Option<Self> {
-        let mut model = Self { described_columns: None, ..self.clone() };
+        let mut model = Self { described_columns: None, is_past_refused: false, ..self.clone() };
         let is_skipped = self.session.pipeline == Pipeline::Skipping;
         if self.session.pipeline == Pipeline::Synced {
             model.session.pipeline = Pipeline::Running;

@@ -80,7 +80,9 @@ impl Model {
         match routine {
             Routine::Call { tenant, is_local } => {
                 // In the past, the function could admit a stranger by old rows.
-                require(!self.session.transaction.is_in_past || self.session.has_privileges_of(Role::Bob), "0A000")?;
+                self.is_past_refused =
+                    self.session.transaction.is_in_past && !self.session.has_privileges_of(Role::Bob);
+                require(!self.is_past_refused, "0A000")?;
                 if !is_local {
                     self.session.state.set(false, |settings| settings.values[TENANT] = *tenant);
                 }
