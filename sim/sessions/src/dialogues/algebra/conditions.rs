@@ -41,14 +41,14 @@ const TRUTH_TESTS: [Test; 10] = [
 const KEEPS_ITS_TEXT: Test = ("(SELECT @::text) = @::text", |value| value.map(|_| 1));
 
 /// The binder would make a list of a bare ARRAY.
-const IN_ARRAY: &str = "= AnyDisk (coalesce(ARRAY[@]))";
+const IN_ARRAY: &str = "= ANY (coalesce(ARRAY[@]))";
 
 /// Tests against a list, and whether they are negated.
 const LISTS: [(&str, bool); 7] = [
     (IN_ARRAY, false),
     ("IN (@)", false),
     ("IN (@)", false),
-    ("= AnyDisk (ARRAY[@])", false),
+    ("= ANY (ARRAY[@])", false),
     ("NOT IN (@)", true),
     ("NOT IN (@)", true),
     ("<> ALL (ARRAY[@])", true),

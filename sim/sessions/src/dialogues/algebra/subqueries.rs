@@ -35,7 +35,7 @@ impl Generator<'_> {
         (alias, input.filtered(alias, vec![on]))
     }
 
-    /// EXISTS, IN, AnyDisk or ALL.
+    /// EXISTS, IN, ANY or ALL.
     pub fn quantified_subquery(&mut self, scope: &[Alias], outer: Alias) -> Expression {
         self.operators_left = self.operators_left.saturating_sub(1);
         if self.operators_left > 0 && self.scene.one_in(3) {
