@@ -21,6 +21,8 @@
 //! Items that are hidden from the documentation are public only because another layer needs them. They can change at any
 //! time.
 
+#![warn(missing_docs)]
+
 #[macro_use]
 extern crate engine_base;
 #[cfg(test)]

@@ -121,11 +121,13 @@ pub enum MessageKind {
     Version,
     /// A gateway tells the leader its oldest snapshot.
     Readers,
+    /// A reading of a clock, a checksum of data, or the free space of a disk.
+    Signal,
 }
 
 impl MessageKind {
     /// In the order of declaration, so a kind's number is its index here.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::PreVote,
         Self::PreVoteGranted,
         Self::Vote,
@@ -147,6 +149,7 @@ impl MessageKind {
         Self::HandOver,
         Self::Version,
         Self::Readers,
+        Self::Signal,
     ];
 
     /// The name in texts for people. JSON has underscores instead of hyphens.
@@ -173,6 +176,7 @@ impl MessageKind {
             Self::HandOver => "hand-over",
             Self::Version => "version",
             Self::Readers => "readers",
+            Self::Signal => "signal",
         }
     }
 }

@@ -35,7 +35,7 @@ pub struct Recorder {
     /// What each client of generated SQL knows of its schema.
     pub(crate) beliefs: BTreeMap<u64, Belief>,
     /// What the times of the past stood for.
-    pub(crate) times: Vec<Resolved>,
+    pub times: Vec<Resolved>,
     /// The times of commits, as nodes report them. The simulator adds them.
     pub stamps: Vec<Stamp>,
 }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::disk::AnyDisk;
-use engine::disk::DeferringDisk;
 use engine::node::protocol::ClientId;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles, Tuning};
 use engine::plugin::Plugins;
@@ -66,30 +65,28 @@ pub enum Ending {
 }
 
 impl<O: Observer> Host<O> {
-    /// Opens the node that `description` describes. It takes the messages of `hub`.
+    /// Opens the node that `description` describes. It takes the messages of `hub`. Only in a process that `serves`
+    /// clients can SQL show and change the settings.
     pub fn open(
         disk: &AnyDisk,
         description: &Description,
         cluster: Option<Cluster>,
-        hub: &Hub,
-        messages: UnboundedReceiver<Message>,
+        (hub, messages): (&Hub, UnboundedReceiver<Message>),
+        serves: bool,
         plugins: &Plugins,
         mut observer: O,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?.sharing(hub.memory.clone());
-        let disk = AnyDisk::new(DeferringDisk::with_reserve(disk.clone()).map_err(node::Error::from)?);
         let config = Config {
-            server_settings: Some(Arc::new(hub.settings.clone())),
+            server_settings: serves.then(|| Arc::new(hub.settings.clone()) as _),
             temporary_files: Some(files.clone()),
             ..config(description, &hub.settings.get(), plugins)
         };
-        let mut node = start(config, &hub.settings.get(), disk, hub.runtime.random()?, &mut observer)?;
+        let node = start(config, &hub.settings.get(), disk.clone(), hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));
         }
         hub.settings.note_engine(node.machine().store().storage().engine().expect("the store of a server has files"));
-        node.keep_reserve()?;
-        node.economize_reads();
         Ok(Self {
             node,
             observer,
@@ -228,7 +225,7 @@ impl<O: Observer> Host<O> {
             self.turns.note_sync(self.runtime.now().saturating_sub(sync_start));
         }
         if let Some(cluster) = &mut self.cluster {
-            cluster.send(self.node.take_signals(), &self.ready.messages)?;
+            cluster.send(std::mem::take(&mut self.ready.signals), &self.ready.messages)?;
             self.orders.end_turn(&self.node, cluster);
         }
         for reply in self.ready.replies.drain(..) {

@@ -106,7 +106,7 @@ impl<O: Observer> Process<O> {
         let start = |addresses| Cluster::start(place, description.clone(), addresses, &network, &hub, departed);
         let cluster = addresses.map(start).transpose()?;
         let reception = Reception::new(network, cluster.as_ref(), hub.clone());
-        let host = Host::open(&disk, &description, cluster, &hub, messages, plugins, observer)?;
+        let host = Host::open(&disk, &description, cluster, (&hub, messages), true, plugins, observer)?;
         let gate = gate.within(Shares::new(disk.open_file_limit(), host.engine()));
         Ok(Self { host: Box::new(host), hub, reception, gate, password, departures })
     }

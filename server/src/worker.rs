@@ -32,7 +32,7 @@ pub fn start_node(settings: Settings, plugins: Plugins) -> Result<(Hub, Stopped)
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
         let description = place.allow(settings.compression.unwrap_or_default(), description)?;
         let (hub, messages) = Hub::new(description.id.get(), real::runtime(), SharedSettings::new(settings))?;
-        let host = Host::open(&place.disk, &description, None, &hub, messages, &plugins, ())?;
+        let host = Host::open(&place.disk, &description, None, (&hub, messages), false, &plugins, ())?;
         opened(hub);
         let jobs = JobThreads::new();
         real::executor()?.block_on(host.run(jobs.starter())).map(drop)

@@ -118,8 +118,6 @@ pub struct Raft {
     pub(super) lacks_state: bool,
     /// The latest base of a leader that this log did not reach: its index and its term.
     pub(super) missing: Option<(Index, Term)>,
-    /// See [`Raft::ask_only_a_quorum`].
-    pub(super) asks_only_a_quorum: bool,
 }
 
 impl Raft {
@@ -161,7 +159,6 @@ impl Raft {
             reads: Vec::new(),
             lacks_state: false,
             missing: None,
-            asks_only_a_quorum: false,
         };
         raft.adopt_members();
         raft.restart_timer();

@@ -38,12 +38,6 @@ impl Rounds {
 }
 
 impl Raft {
-    /// Lets a leader send a round only to the peers that have confirmed the last one, which halves the messages for a read on
-    /// three nodes. If one of them fails, the round waits for the answers to the next heartbeat.
-    pub fn ask_only_a_quorum(&mut self) {
-        self.asks_only_a_quorum = true;
-    }
-
     /// Asks for a read index, which [`Raft::take_reads`] reports under `token`. It never does if a message is lost or
     /// there is no leader. The host then asks again, under a new token, because answers can come late and more than
     /// once.
@@ -118,11 +112,11 @@ impl Raft {
         if !self.config.is_quorum(|id| acked(id) >= rounds.round) {
             return;
         }
-        if self.asks_only_a_quorum {
-            let late = leader.peers.iter().filter(|(_, peer)| peer.acked_round < rounds.round);
-            rounds.spared.clear();
-            rounds.spared.extend(late.map(|(id, _)| *id));
-        }
+        // The next round goes only to the peers that have confirmed this one, which halves the messages for a read on three nodes.
+        // If one of them fails, the round waits for the answers to the next heartbeat.
+        let late = leader.peers.iter().filter(|(_, peer)| peer.acked_round < rounds.round);
+        rounds.spared.clear();
+        rounds.spared.extend(late.map(|(id, _)| *id));
         let index = rounds.index;
         if rounds.confirming.len() > 1 {
             probe!("several reads shared a round");

@@ -69,6 +69,7 @@ impl<S: Storage> Database<S> {
 }
 
 impl Keys<'_> {
+    /// The value of a key in the transaction's snapshot, or the one that the transaction has set.
     pub fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Vec<u8>>> {
         Ok(self.0.get(&stored(key.as_ref()), Read::Data)?)
     }

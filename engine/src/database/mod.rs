@@ -53,6 +53,7 @@ pub use keys::Keys;
 pub use session::Session;
 use shared::{CreateTemporary, Shared};
 
+/// How a [`Database`] commits, and how much of its past it keeps.
 #[derive(Clone, Copy, Debug)]
 pub struct DatabaseOptions {
     /// Whether a commit is durable before it returns.
@@ -114,6 +115,7 @@ const DATA: &str = "data";
 const TEMPORARY: &str = "temporary";
 
 impl<D: Disk> Database<BitCask<D>> {
+    /// Opens a database with the engine [`BitCask`] on a disk of the caller, in the directories `data` and `temporary`.
     pub fn on_disk(disk: D, options: DatabaseOptions) -> Result<Self, Failure> {
         match Engine::of(&disk, DATA)? {
             Some(Engine::Plugin(engine)) => {
@@ -212,6 +214,7 @@ impl<S: Storage> Database<S> {
         Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary, plugins)?)))
     }
 
+    /// Begins a session, which has its own settings and at most one open transaction.
     pub fn session(&self) -> Session<S> {
         let number = self.0.sessions.fetch_add(1, Ordering::Relaxed) + 1;
         Session::new(Arc::clone(&self.0), number)

@@ -29,6 +29,7 @@ trait Work<S: Storage, T>: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T> 
 
 impl<S: Storage, T, F: FnMut(&Shared<S>, &mut Txn, &Variables) -> Result<T>> Work<S, T> for F {}
 
+/// Runs statements on a [`Database`](super::Database), one at a time. Dropping it rolls its open transaction back.
 pub struct Session<S: Storage = crate::storage::AnyStorage> {
     shared: Arc<Shared<S>>,
     /// Identifies the session in the numbers of its rows.
@@ -69,6 +70,7 @@ impl<S: Storage> Session<S> {
         }
     }
 
+    /// Whether a transaction is open, also one that has failed and waits for ROLLBACK.
     pub fn in_transaction(&self) -> bool {
         self.state.txn().is_some()
     }

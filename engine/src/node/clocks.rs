@@ -29,7 +29,7 @@ const ANSWER_LIFE_MS: u64 = 10_000;
 
 #[derive(Default)]
 pub(super) struct Clocks {
-    /// The host's time of day; `None` unless it tells both its clocks.
+    /// The host's time of day; `None` until it tells its clocks.
     pub own: Option<Time>,
     pub steady: u64,
     answers: BTreeMap<NodeId, Answer>,
@@ -84,9 +84,9 @@ impl Clocks {
 }
 
 impl Node {
-    /// Like [`Node::tell_time`], for a clock that may be wrong, and may jump in both directions. The node checks it against the
-    /// last commit, and against the peers with which it exchanges [signals](super::Signal). `steady_ms` is the reading of a clock
-    /// that never jumps.
+    /// Sets the time of day, in milliseconds since 1970, UTC. It may be wrong, and may jump in both directions: the node checks it
+    /// against the last commit, and against its peers. `steady_ms` is the reading of a clock that never jumps. Without a time,
+    /// AS OF SYSTEM TIME works with log positions only.
     pub fn tell_clocks(&mut self, time: Time, steady_ms: u64) {
         (self.clocks.own, self.clocks.steady) = (Some(time), steady_ms);
         self.agree_on_time();

@@ -20,14 +20,18 @@ pub enum Command {
     /// Commits a transaction, unless a key that it wrote, or read under validation, has a version newer than its
     /// snapshot.
     Commit {
+        /// The client whose transaction it is.
         client: ClientId,
+        /// The client's own number of the transaction.
         transaction: u64,
         /// The answer to the client, also for every retry.
         output: Output,
+        /// The snapshot, the writes, and the reads to validate.
         commit: Commit,
     },
     /// Settles a transaction whose COMMIT went unanswered: aborts it, unless it is finished already.
     Resolve {
+        /// The client whose transaction it is.
         client: ClientId,
         /// The client's own number of the transaction.
         transaction: u64,
@@ -41,9 +45,13 @@ pub enum Command {
     CommitAt {
         /// The gateway's clock, in milliseconds since 1970.
         time: Time,
+        /// The client whose transaction it is.
         client: ClientId,
+        /// The client's own number of the transaction.
         transaction: u64,
+        /// The answer to the client, also for every retry.
         output: Output,
+        /// The snapshot, the writes, and the reads to validate.
         commit: Commit,
     },
     /// Keeps later commits from having an earlier time, which makes the past before `time` final.
@@ -53,10 +61,15 @@ pub enum Command {
     },
     /// `Commit` of a transaction that takes locks.
     CommitLocked {
+        /// The gateway's clock in milliseconds since 1970, if its host tells the time.
         time: Option<Time>,
+        /// The client whose transaction it is.
         client: ClientId,
+        /// The client's own number of the transaction.
         transaction: u64,
+        /// The answer to the client, also for every retry.
         output: Output,
+        /// The snapshot, the writes, and the reads to validate.
         commit: Commit,
         /// Keys that must still be there, with any value.
         existing: PackedKeys,
@@ -67,17 +80,32 @@ pub enum Command {
     /// Replaces the state of a sequence, if it has the next revision.
     Sequence(sequence::State),
     /// Raises the cluster version.
-    Upgrade { version: u8 },
+    Upgrade {
+        /// The version that all members support.
+        version: u8,
+    },
     /// Lets the transactions with numbers below `horizon` expire, and examines the next `records` records of clients.
-    Expire { horizon: u64, records: u32 },
+    Expire {
+        /// The lowest number that can still commit.
+        horizon: u64,
+        /// A bound on the work of this entry.
+        records: u32,
+    },
     /// `CommitLocked` of a transaction that has notified or was staged, whether it takes locks or not.
     CommitExtended {
+        /// The gateway's clock in milliseconds since 1970, if its host tells the time.
         time: Option<Time>,
+        /// The client whose transaction it is.
         client: ClientId,
+        /// The client's own number of the transaction.
         transaction: u64,
+        /// The answer to the client, also for every retry.
         output: Output,
+        /// The snapshot, the writes, and the reads to validate.
         commit: Commit,
+        /// Keys that must still be there, with any value.
         existing: PackedKeys,
+        /// Whether the gateway runs the statement again if the validation fails.
         is_attempt: bool,
         /// If it commits, each replica hands these to its listeners. They are not stored.
         notifications: Vec<Notification>,
@@ -85,23 +113,47 @@ pub enum Command {
         stage: Option<StageId>,
     },
     /// Changes the [roster](super::Roster) of the cluster with this id.
-    Roster { cluster: u64, change: RosterChange },
+    Roster {
+        /// The random number of the cluster's founder.
+        cluster: u64,
+        /// A node that enrolls or retires.
+        change: RosterChange,
+    },
     /// `Collect` for a VACUUM.
-    Vacuum { watermark: Version, vacuum: Vacuum },
+    Vacuum {
+        /// The oldest position that stays readable.
+        watermark: Version,
+        /// What the client has asked for.
+        vacuum: Vacuum,
+    },
     /// Adds a part to the stage of a large commit.
     Stage(Part),
     /// Aborts a stage whose commit will not come.
-    Abandon { stage: StageId },
+    Abandon {
+        /// Its parts are removed.
+        stage: StageId,
+    },
     /// Sets or removes the statistics that a node has collected for a table, or the era of the clock.
-    Estimate { key: Vec<u8>, value: Option<Vec<u8>> },
+    Estimate {
+        /// The key in the store.
+        key: Vec<u8>,
+        /// `None` removes the key.
+        value: Option<Vec<u8>>,
+    },
     /// A commit that more with the same number follow, as in CREATE INDEX CONCURRENTLY. It leaves no record. A copy of it has no
     /// effect all the same, because it conflicts with the writes of the first one.
     CommitStep {
+        /// The gateway's clock in milliseconds since 1970, if its host tells the time.
         time: Option<Time>,
+        /// The client whose transaction it is.
         client: ClientId,
+        /// The client's own number of the transaction.
         transaction: u64,
+        /// The snapshot, the writes, and the reads to validate.
         commit: Commit,
+        /// Keys that must still be there, with any value.
         existing: PackedKeys,
+        /// The stage that has the writes. Then `commit` has none.
         stage: Option<StageId>,
     },
 }
@@ -109,6 +161,7 @@ pub enum Command {
 const FORMAT: Format = Format { what: "a command in the log", number: 1 };
 
 impl Command {
+    /// The bytes for an entry of the log, which begin with the number of the format.
     pub fn encode(&self) -> Result<Arc<[u8]>, encoding::Error> {
         Ok(FORMAT.serialize(self)?.into())
     }
@@ -148,6 +201,7 @@ impl Command {
         bytes.starts_with(&[FORMAT.number, STAGE])
     }
 
+    /// Reads the bytes of an entry of the log.
     pub fn decode(bytes: &[u8]) -> Result<Self, encoding::Error> {
         FORMAT.deserialize(bytes)
     }
@@ -156,6 +210,7 @@ impl Command {
 /// The final outcome of a transaction. It is the same on every replica, and is kept to answer the client's retries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Outcome {
+    /// All writes of the transaction have taken effect.
     Committed {
         /// The log index that the transaction read at. Of several attempts, that of the one that committed.
         snapshot: Version,
@@ -168,6 +223,7 @@ pub enum Outcome {
     Aborted(Abort),
 }
 
+/// Why a transaction has not committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Abort {
     /// A key that the transaction wrote, or read under validation, has a newer version. The first committer wins.

@@ -195,7 +195,7 @@ impl Node {
                 self.machine.check_copies()?;
             }
             self.remove_snapshot()?;
-            if self.gateway.space.keeps_reserve && self.gateway.vacuums.are_served && self.is_disk_full() {
+            if self.gateway.vacuums.are_served && self.is_disk_full() {
                 // The snapshot may have skipped the VACUUM FULL that was meant to make room here.
                 self.gateway.vacuums.shrink_after(self.machine.store().watermark());
             }

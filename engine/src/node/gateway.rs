@@ -108,7 +108,7 @@ impl Gateway {
             proposals: Proposals::default(),
             time: None,
             commit_time: None,
-            trust: Trust::Unchecked,
+            trust: Trust::Checked,
             space: Space::default(),
             times: Times::default(),
             leader: None,
@@ -317,7 +317,7 @@ impl Gateway {
         if should_check!("a kept statement parses within the limits of its session", 32 * sql.len()) {
             super::checks::check_parsed(sql, limits, statement.statement());
         }
-        let (time, are_deferred, session) = (self.time, self.reads.are_deferred, self.session(client));
+        let (time, session) = (self.time, self.session(client));
         if !begun {
             // The client is outside a transaction, so it has abandoned any that is still open here.
             session.state.roll_back();
@@ -340,10 +340,8 @@ impl Gateway {
             }
         }
         // Under READ COMMITTED each statement reads a new snapshot. So does the first query after a deferred read index.
-        let moves = |txn: &Txn| {
-            (txn.moves() || needs_rights || are_deferred && session.locker.lacks_snapshot())
-                && !session.state.has_failed()
-        };
+        let moves =
+            |txn: &Txn| (txn.moves() || needs_rights || session.locker.lacks_snapshot()) && !session.state.has_failed();
         let needs_snapshot = match kind {
             Kind::Begin { .. } => !open_here,
             Kind::Query => session.state.txn().is_none_or(moves),
@@ -404,10 +402,9 @@ impl Gateway {
     }
 
     pub(super) fn wait_for_read(&mut self, client: ClientId, execution: Execution) {
-        let may_defer = self.reads.are_deferred;
         let session = self.session(client);
         let begins = matches!(execution.statement.statement().kind(), Kind::Begin { as_of: None, .. });
-        let defers = may_defer && begins && session.state.variables().locking() == Locking::On;
+        let defers = begins && session.state.variables().locking() == Locking::On;
         session.waiting = Waiting::Read(execution);
         let waiter = (client, session.request);
         if defers {

@@ -26,7 +26,7 @@ impl Node {
             Input::Tick if self.activity == Activity::Idle && self.gateway.now.is_multiple_of(TICKS_PER_LOOK) => {
                 self.activity = Activity::Settling;
             }
-            Input::Tick | Input::Peer(Message::Raft(_)) => {}
+            Input::Tick | Input::Peer(Message::Raft(_)) | Input::Signal(..) | Input::Connected(_) => {}
             _ => self.activity = Activity::Busy,
         }
     }

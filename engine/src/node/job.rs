@@ -194,6 +194,7 @@ impl Job {
         self.done(Err(error.into()))
     }
 
+    /// The client that waits for the statement.
     pub fn client(&self) -> ClientId {
         self.client
     }

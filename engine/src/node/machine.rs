@@ -52,15 +52,20 @@ struct Terms {
 /// What applying an entry decided about a client's transaction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Applied {
+    /// The client whose transaction it is.
     pub client: ClientId,
+    /// The client's own number of the transaction.
     pub transaction: u64,
+    /// Whether it has committed, and with which answer.
     pub outcome: Outcome,
 }
 
 /// As [`Applied`], without the answer to the client: for observers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decided {
+    /// The client whose transaction it is.
     pub client: ClientId,
+    /// The client's own number of the transaction.
     pub transaction: u64,
     /// Where it committed, or why it did not.
     pub fate: Result<Version, Abort>,
@@ -153,6 +158,7 @@ impl Machine {
         self.version
     }
 
+    /// Latches the store for reading. The node cannot apply entries until the result is dropped.
     pub fn store(&self) -> impl Deref<Target = Store> {
         self.store.read()
     }

@@ -7,7 +7,7 @@
 //!
 //! A disk is prepared once with [`format()`], before the node's first start. Data that the disk loses later is noticed
 //! when the node opens, or by its leader, and repaired from the node's own log or from its peers (`repair`).
-//! Nodes also check each other's data (`comparison`) and clocks (`clocks`), if their host carries `signals`.
+//! Nodes also check each other's data (`comparison`) and clocks (`clocks`), by `signals`.
 //!
 //! A transaction runs on the node that its client is connected to (`session`), at a snapshot that the leader has
 //! confirmed with ReadIndex. It commits as one Raft command (`command`), which every replica validates alike when it
@@ -98,7 +98,7 @@ pub use vacuum::Vacuum;
 pub use version::{NEXT_VERSION, VERSION};
 
 use crate::buggify::{Buggify, Site};
-use crate::disk::AnyDisk;
+use crate::disk::{AnyDisk, DeferringDisk, Disk};
 use crate::mvcc;
 use crate::raft::{self, HardState, Index, Log, NodeId, Raft};
 use crate::storage::{self};
@@ -116,11 +116,18 @@ use version::Versions;
 /// lead.
 const MAX_COMMIT_BYTES_WITH_PEERS: usize = 16 << 20;
 
+/// What a host gives a node with [`Node::step`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
     /// One tick, the unit of all timeouts.
     Tick,
+    /// A message of another node.
     Peer(Message),
+    /// A signal of this peer. The host should have [told its clocks](Node::tell_clocks) just before.
+    Signal(NodeId, Signal),
+    /// There is a new connection to this peer, which may run another release than before.
+    Connected(NodeId),
+    /// A request of one of this node's clients.
     Client(Request),
     /// A [`Job`] of this node has run.
     Done(Box<Done>),
@@ -129,6 +136,8 @@ pub enum Input {
 /// What a node has to send, and what its observers may see. Everything behind it is durable.
 #[derive(Clone, Debug, Default)]
 pub struct Ready {
+    /// For other nodes, each with its receiver. They must be sent before the messages.
+    pub signals: Vec<(NodeId, Signal)>,
     /// For other nodes.
     pub messages: Vec<Message>,
     /// For clients of this node.
@@ -149,7 +158,8 @@ pub struct Ready {
 
 impl Ready {
     fn clear(&mut self) {
-        let Self { messages, replies, jobs, persisted, applied, hard_state, asked, answered } = self;
+        let Self { signals, messages, replies, jobs, persisted, applied, hard_state, asked, answered } = self;
+        signals.clear();
         messages.clear();
         replies.clear();
         jobs.clear();
@@ -164,6 +174,7 @@ impl Ready {
 /// Why a node stopped, or could not open.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
+    /// The log or the store has failed.
     #[error(transparent)]
     Storage(#[from] storage::Error),
     /// The log lacks entries that the node had acknowledged, or its leader contradicts them, because a disk came back as
@@ -179,8 +190,14 @@ pub enum Error {
         /// The log's last index.
         last: Index,
     },
+    /// The cluster has been upgraded beyond this program.
     #[error("the cluster has version {cluster}, but this program supports only {supported}: start the newer program")]
-    TooOld { cluster: u8, supported: u8 },
+    TooOld {
+        /// The version in the replicated state.
+        cluster: u8,
+        /// The highest version of this program.
+        supported: u8,
+    },
 }
 
 impl Error {
@@ -212,6 +229,7 @@ impl From<mvcc::Error> for Error {
     }
 }
 
+/// One member of a cluster, as a state machine. The [module](self) explains how a host drives it.
 pub struct Node {
     config: Config,
     disk: AnyDisk,
@@ -263,6 +281,7 @@ impl Node {
     /// # Errors
     /// If the disk fails, or if the log is lost and the peers are no quorum without this node.
     pub fn open(config: Config, disk: AnyDisk, seed: u64, open_store: OpenStore<'_>) -> Result<Self, Error> {
+        let disk = if disk.can_fall_behind() { disk } else { AnyDisk::new(DeferringDisk::with_reserve(disk)?) };
         let Parts { log, recovered, machine, repair } = repair::open(&config, &disk, seed, open_store)?;
         let raft = Raft::new(config.id, config.peers.clone(), config.raft.clone(), seed, recovered);
         tracing::info!(
@@ -313,14 +332,9 @@ impl Node {
         node.resume_install()?;
         node.lead_without_space();
         node.follow_config();
+        node.measure_space()?;
+        node.hold_reserve()?;
         Ok(node)
-    }
-
-    /// Sets the time of the host's clock, in milliseconds since 1970, UTC. It should not go backwards. Only AS OF
-    /// SYSTEM TIME depends on it, with the precision of the host's reports; on a node without them it works with log
-    /// positions only. The node believes this time, unlike that of [`Node::tell_clocks`].
-    pub fn tell_time(&mut self, time: mvcc::Time) {
-        self.gateway.tell_time(time, self.machine.store().era().store_time(time), past::Trust::Unchecked);
     }
 
     /// Takes one input. Nothing leaves the node before [`Node::ready`].
@@ -372,6 +386,8 @@ impl Node {
             Input::Peer(Message::Snapshot(message)) => self.step_snapshot(*message)?,
             Input::Peer(Message::Version { from, version, .. }) => self.versions.note(from, version),
             Input::Peer(Message::Readers { from, report, .. }) => self.note_readers(from, report),
+            Input::Signal(from, signal) => self.step_signal(from, signal)?,
+            Input::Connected(peer) => self.greet(peer),
             Input::Client(request) => self.step_client(request)?,
             Input::Done(done) if self.analysis.is_of(&done) => self.finish_analysis(*done)?,
             Input::Done(done) => self.gateway.finish(*done, &mut self.out)?,
@@ -454,7 +470,7 @@ impl Node {
         let has_chores = self.do_chores()?;
         self.continue_snapshot()?;
         self.draw_on_reserve()?;
-        self.end_if_behind_peers()?;
+        self.send_signals();
         (self.is_new_turn, self.released) = (true, 0);
         // Swapped, so that the buffers of both are used again.
         std::mem::swap(ready, &mut self.out);
@@ -472,6 +488,8 @@ impl Node {
         }
         let (applied, commit) = (self.machine.applied(), self.raft.commit_index());
         if commit > applied && self.raft.may_apply() {
+            // The limit on the size of the data must count these entries before the next commit.
+            self.gateway.space.is_current = false;
             self.raft.expect_silence(staging::grace_ticks(self.raft.entries(applied + 1, commit), &self.config.raft));
             for entry in self.raft.entries(applied + 1, commit) {
                 self.versions.require(self.machine.version())?;
@@ -610,6 +628,7 @@ impl Node {
         !self.raft.lacks_state() && !self.is_quarantined() && self.raft.members().contains(self.config.id)
     }
 
+    /// Its id in the cluster.
     pub fn id(&self) -> NodeId {
         self.config.id
     }

@@ -99,6 +99,7 @@ impl Node {
         self.gateway.link.as_ref().filter(|own| own.number == link).map(|_| self.gateway.sessions.keys().copied())
     }
 
+    /// How many clients have a session on this node.
     pub fn connections(&self) -> usize {
         self.gateway.connections()
     }

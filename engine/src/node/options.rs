@@ -23,6 +23,7 @@ knob! {
     COMMIT_PART = "node.commit_part", NO_STAGES, at least 1
 }
 
+/// The timeouts and limits of a node's sessions, and the settings that they start with.
 #[derive(Clone, Debug)]
 pub struct GatewayOptions {
     /// A proposal or read request is sent again after this many ticks without an answer. The locks of a gateway

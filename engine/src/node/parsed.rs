@@ -19,10 +19,12 @@ pub struct Parsed {
 }
 
 impl Parsed {
+    /// Parses a text with one statement.
     pub fn new(text: Arc<str>, limits: Limits) -> Result<Self, sql::Error> {
         Ok(Self { statement: Arc::new(sql::parse_within(&text, limits)?), text, depth: limits.depth })
     }
 
+    /// The syntax tree.
     pub fn statement(&self) -> &Statement {
         &self.statement
     }

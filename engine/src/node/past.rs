@@ -76,8 +76,6 @@ impl Times {
 /// What a gateway knows about its time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
-    /// The host answers for it.
-    Unchecked,
     Checked,
     /// Half of the clocks show another time.
     Disputed,
@@ -117,7 +115,7 @@ pub(super) fn past(
         (Trust::Disputed, _) => {
             return Err(wrong_clock("the clocks of the nodes disagree, and no majority says which are right"));
         }
-        _ => {}
+        (Trust::Checked, None) => {}
     }
     // Commits at exactly the store's time may still follow, so only earlier times are final.
     Ok(if time < store.time() { Past::At(store.position_at(time)?) } else { Past::After(time) })

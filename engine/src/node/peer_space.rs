@@ -102,9 +102,6 @@ impl Node {
     }
 
     pub(super) fn tick_peer_space(&mut self) -> Result<(), Error> {
-        if !self.gateway.space.keeps_reserve {
-            return Ok(());
-        }
         let is_full = self.gateway.space.measured.is_some_and(Room::is_full);
         let peers = &self.gateway.space.peers;
         let lacks_entries = peers.leader_commit > self.raft.last_index() || self.raft.lacks_state();
@@ -167,7 +164,6 @@ impl Node {
     /// Whether the node has to drop a message for lack of space. If not, it sets aside what the message will take.
     pub(super) fn lacks_space_for(&mut self, message: &Message) -> bool {
         match message {
-            _ if !self.gateway.space.keeps_reserve => false,
             // They would pile up in memory.
             _ if self.is_mute() => true,
             Message::Raft(Envelope { message: raft::Message::Append(append), .. }) => !self.admit_entries(append),

@@ -23,16 +23,20 @@ use crate::sql::{Error, Output, SqlState, types::Value};
 /// Identifies a client for as long as its transaction numbers are remembered.
 pub type ClientId = u64;
 
+/// What a client sends to its gateway.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Request {
+    /// The sender.
     pub client: ClientId,
     /// The number that [`ReplyBody::Connected`] gave; 0 in [`Body::Connect`].
     pub connection: u64,
     /// Increases with each new request of the client. A request that is sent again keeps its number.
     pub request: u64,
+    /// What the client asks for.
     pub body: Body,
 }
 
+/// The content of a [`Request`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Body {
     /// Opens a connection. Ends the client's earlier connection to this node, and rolls back its open transaction.
@@ -41,6 +45,7 @@ pub enum Body {
     Disconnect,
     /// Executes one SQL statement.
     Execute {
+        /// The text of the statement.
         sql: Arc<str>,
         /// Values of `$1`, `$2`, ...
         params: Vec<Value>,
@@ -57,13 +62,18 @@ pub enum Body {
     Fail,
 }
 
+/// What a gateway answers to a [`Request`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Reply {
+    /// The receiver.
     pub client: ClientId,
+    /// The number of the request.
     pub request: u64,
+    /// The answer.
     pub body: ReplyBody,
 }
 
+/// The content of a [`Reply`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ReplyBody {
     /// The connection's number, which all further requests must carry.
@@ -73,6 +83,7 @@ pub enum ReplyBody {
     NotConnected,
     /// The statement took effect.
     Executed {
+        /// Its rows, or its count of changed rows.
         output: Output,
         /// The log index that its reads saw; `None` if it read nothing.
         snapshot: Option<Version>,
@@ -99,6 +110,7 @@ impl ReplyBody {
 /// What a node knows of its cluster. The host maps ids to addresses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Routes {
+    /// They serve all transactions.
     pub voters: BTreeSet<NodeId>,
     /// They serve read-only transactions.
     pub observers: BTreeSet<NodeId>,
@@ -119,30 +131,41 @@ pub(super) fn first_transaction_at(position: Version) -> u64 {
     position.saturating_mul(10_000)
 }
 
+/// What one node sends to another. A message may be lost, late or repeated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message {
+    /// Elections, entries and read indexes.
     Raft(Envelope),
     /// A gateway asks the leader to propose a command. There is no answer: the gateway sees the command applied, or
     /// sends it again.
     Propose {
+        /// The gateway.
         from: NodeId,
         /// The leader, as far as the gateway knows.
         to: NodeId,
         /// An encoded [`super::command::Command`].
         command: Arc<[u8]>,
     },
+    /// Requests and grants of locks, between a gateway and the leader.
     Locks(Box<LockMessage>),
+    /// A request for a chunk of a snapshot, or its answer.
     Snapshot(Box<SnapshotMessage>),
     /// The highest cluster version that the sender supports.
     Version {
+        /// The sender.
         from: NodeId,
+        /// The receiver.
         to: NodeId,
+        /// See [`VERSION`](super::VERSION).
         version: u8,
     },
     /// A gateway tells the leader which positions its readers need.
     Readers {
+        /// The gateway.
         from: NodeId,
+        /// The leader.
         to: NodeId,
+        /// The oldest snapshot and transaction that are in use.
         report: ReadersReport,
     },
 }
@@ -165,6 +188,7 @@ impl Message {
         }
     }
 
+    /// The sender.
     pub fn from(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.from,
@@ -174,6 +198,7 @@ impl Message {
         }
     }
 
+    /// The receiver.
     pub fn to(&self) -> NodeId {
         match self {
             Self::Raft(envelope) => envelope.to,

@@ -28,6 +28,7 @@ pub enum ReplicaState {
 }
 
 impl ReplicaState {
+    /// The word that status reports and metrics show.
     pub fn name(self) -> &'static str {
         match self {
             Self::Sound => "sound",
@@ -62,6 +63,7 @@ impl ReplicaState {
 }
 
 impl Node {
+    /// Whether a comparison has found that this node's data differ from those of its peers.
     pub fn replica_state(&self) -> ReplicaState {
         self.replica_state
     }

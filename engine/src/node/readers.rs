@@ -37,6 +37,7 @@ knob! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ReadersReport {
+    /// The last entry that the gateway has applied.
     pub applied: Index,
     /// The oldest position that a reader needs; at most `applied`.
     pub oldest: Version,

@@ -1,7 +1,8 @@
 //! Snapshots for the requests of a gateway: from which log index on they may read, and when this replica has it.
 //!
 //! All requests that wait when the node's turn ends share one ReadIndex request. That or its answer may get lost, so the
-//! leader is asked again after a while, under a new token.
+//! leader is asked again after a while, under a new token. A transaction that takes its snapshot at its first query gets its read
+//! index then, and not at BEGIN.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +15,6 @@ use crate::raft::{Index, Raft};
 pub(super) type Waiter = (ClientId, u64);
 
 impl Node {
-    /// Lets the node confirm reads with fewer messages. As a leader it [asks only a quorum](Raft::ask_only_a_quorum). And a
-    /// transaction that takes its snapshot at its first query gets its read index then, instead of at BEGIN. Turns that only
-    /// read measure the free space once a tick.
-    pub fn economize_reads(&mut self) {
-        self.raft.ask_only_a_quorum();
-        self.gateway.reads.are_deferred = true;
-    }
-
     /// Holds back the transactions that begin from now on, or lets them go on. A held request waits as it does for its snapshot, so
     /// it can be cancelled and times out.
     pub fn hold_transactions(&mut self, holds: bool) {
@@ -42,8 +35,6 @@ impl Node {
 
 #[derive(Default)]
 pub(super) struct Reads {
-    /// Whether BEGIN may do without a read index.
-    pub are_deferred: bool,
     /// What the node had applied when it last knew no leader. No leader can answer a later question with less.
     pub least_index: Index,
     /// `None` unless the node [holds back transactions](Node::hold_transactions).

@@ -35,6 +35,7 @@ pub enum Freshness {
 /// What was lost and repaired when the node opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Repair {
+    /// The log and the store were whole.
     Nothing,
     /// The store was damaged, and is being built again from the log, or from a snapshot.
     StoreRebuilt(storage::Error),

@@ -28,7 +28,7 @@ const LARGE_RENEWALS: u64 = 32;
 /// The limits of the history, besides [`Config::retention`](super::Config::retention).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
-    /// For how many milliseconds a state stays readable after the next commit. The host must [tell the time](Node::tell_time)
+    /// For how many milliseconds a state stays readable after the next commit. The host must [tell the time](Node::tell_clocks)
     /// with its ticks.
     pub time_ms: Option<u64>,
     /// The history may take so many times the bytes of the live data.

@@ -36,10 +36,14 @@ pub struct Roster {
 #[non_exhaustive]
 pub enum RosterChange {
     /// Gives the next id to the node that has drawn this random token.
-    Enroll { token: u64 },
+    Enroll {
+        /// With it, the node finds its id in the roster.
+        token: u64,
+    },
     /// A node is to leave, for good. That has no effect if another node was retired since the decision, because two nodes
     /// that retire each other would leave no voter.
     Retire {
+        /// The node that leaves.
         id: NodeId,
         /// How many nodes were retired at the decision.
         after: u8,
@@ -71,10 +75,12 @@ impl Roster {
         id == FOUNDER || self.enrolled.contains_key(&id)
     }
 
+    /// The nodes that have left for good, or are about to.
     pub fn retired(&self) -> impl Iterator<Item = NodeId> {
         self.retired.iter().copied()
     }
 
+    /// Whether a node has left for good, or is about to.
     pub fn is_retired(&self, id: NodeId) -> bool {
         self.retired.contains(&id)
     }

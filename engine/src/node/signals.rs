@@ -2,9 +2,6 @@
 //!
 //! A node of an earlier release must understand every message, but its host skips a signal that it does not know. So a node
 //! sends one ping on each new connection, and goes on only with the peers that signal too. Signals may get lost.
-//!
-//! A host that carries signals does three things. It calls [`Node::greet`] for each new connection, sends
-//! [`Node::take_signals`] before the messages of each turn, and gives what arrives to [`Node::step_signal`].
 
 use std::collections::BTreeMap;
 
@@ -23,6 +20,26 @@ const SILENT_TIMEOUTS: u64 = 4;
 /// What a host carries from one node to another, beside the messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signal(Content);
+
+impl Signal {
+    /// For observers: whether the sender's space has a limit, if the signal is about that.
+    pub fn tells_of_limited_space(&self) -> Option<bool> {
+        if let Content::Space(report) = self.0 { Some(report != SpaceReport::default()) } else { None }
+    }
+}
+
+impl std::fmt::Display for Signal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.0 {
+            Content::Ping { .. } => f.write_str("what does your clock show?"),
+            Content::Pong { time, .. } => write!(f, "my clock shows {}", crate::sql::AsOf::Time(*time)),
+            Content::Log { term, .. } => write!(f, "the fingerprints of my log in term {term}"),
+            Content::Compare(..) => f.write_str("send a checksum of your data"),
+            Content::Checksum(..) => f.write_str("the checksum of my data"),
+            Content::Space(_) => f.write_str("the free space of my disk"),
+        }
+    }
+}
 
 /// The position of a variant is its code, so new ones go to the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,8 +85,7 @@ impl Signals {
 }
 
 impl Node {
-    /// To be called for each new connection to a peer, which may run another release than before.
-    pub fn greet(&mut self, peer: NodeId) {
+    pub(super) fn greet(&mut self, peer: NodeId) {
         self.signals.peers.remove(&peer);
         self.gateway.space.peers.reports.insert(peer, SpaceReport::default());
         self.signals.send(peer, self.ping());
@@ -79,21 +95,16 @@ impl Node {
         self.compare_soon();
     }
 
-    /// Takes the signals of a turn, each with its receiver. They must be sent before the messages of that turn.
-    pub fn take_signals(&mut self) -> Vec<(NodeId, Signal)> {
+    pub(super) fn send_signals(&mut self) {
         if self.signals.announced < self.raft.term() && self.raft.role() == Role::Leader {
             self.signals.announced = self.raft.term();
             self.raft.members().others(self.config.id).for_each(|peer| self.announce_log(peer));
         }
         self.report_space();
-        std::mem::take(&mut self.signals.outgoing)
+        self.out.signals.append(&mut self.signals.outgoing);
     }
 
-    /// Takes a signal of a peer. The host should have [told its clocks](Node::tell_clocks) just before.
-    ///
-    /// # Errors
-    /// As [`Node::step`].
-    pub fn step_signal(&mut self, from: NodeId, Signal(content): Signal) -> Result<(), Error> {
+    pub(super) fn step_signal(&mut self, from: NodeId, Signal(content): Signal) -> Result<(), Error> {
         match content {
             Content::Ping { sent, state } => {
                 let before = self.signals.peers.insert(from, (self.gateway.now, state));

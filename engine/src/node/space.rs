@@ -1,12 +1,12 @@
 //! What a node does when its disk is full.
 //!
 //! A gateway refuses a commit unless the disk has space to log and apply it, by the store's [`Cost`]. Garbage collection waits
-//! for space too. Others can still take the space, and a node needs some to start. On a
-//! [`DeferringDisk`](crate::disk::DeferringDisk) these changes then wait in memory, and the node promises nothing that
-//! depends on them. On any other disk the node ends.
+//! for space too. Others can still take the space, and a node needs some to start. These changes then wait in memory, on
+//! a [`DeferringDisk`](crate::disk::DeferringDisk), and the node promises nothing that depends on them.
 //!
-//! A node with peers can neither vote nor ask for a read index while changes wait. If it [keeps a reserve](Node::keep_reserve), it
-//! seldom comes to that, and is then *mute*: it sends and takes no message of Raft until there is space. Without one it ends.
+//! A node with peers can neither vote nor ask for a read index while changes wait. It keeps a reserve of space for the statements that
+//! free space, and for its own work, so it seldom comes to that. The node is then *mute*: it sends and takes no message of Raft until
+//! there is space.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,7 +16,7 @@ use super::peer_space::PeerSpace;
 use super::room::{Demand, LARGEST_COPY, Room};
 use super::temporary::Usage;
 use super::{Error, Node};
-use crate::disk::{self, Disk, ErrorKind};
+use crate::disk::Disk;
 use crate::mvcc::{Effect, Txn};
 use crate::raft::{Index, Payload, Term};
 use crate::sql::{self, SqlState};
@@ -34,8 +34,8 @@ pub(super) struct Space {
     pub free: Option<u64>,
     /// What the commits of this turn will take. They are applied in the next turn at the earliest.
     promised: u64,
-    /// Whether `free` holds without a new measurement, which is a system call. Only a node that economizes reads relies on that,
-    /// until its next tick or write.
+    /// Whether `free` holds without a new measurement, which is a system call. It does until the node's next tick
+    /// or write.
     pub is_current: bool,
     /// Whether `cost` and `data` were measured after the last turn that may have changed the store.
     pub knows_store: bool,
@@ -46,8 +46,6 @@ pub(super) struct Space {
     data: u64,
     /// `None` if jobs have no temporary files.
     pub temporary: Option<Arc<Usage>>,
-    /// See [`Node::keep_reserve`].
-    pub keeps_reserve: bool,
     reserve: u64,
     /// The disk as it was measured last, without what commits under way may take.
     pub measured: Option<Room>,
@@ -81,8 +79,7 @@ impl Space {
 
     /// Cuts a number of bytes that the log may keep to a part of the free space.
     pub fn limit_log(&self, bytes: u64, parts: u64) -> u64 {
-        let room = self.measured.filter(|_| self.keeps_reserve);
-        room.map_or(bytes, |room| bytes.min(LEAST_MARGIN.max(room.free / parts)))
+        self.measured.map_or(bytes, |room| bytes.min(LEAST_MARGIN.max(room.free / parts)))
     }
 
     /// How many bytes of applied entries the log keeps, if the host wants so many.
@@ -105,15 +102,6 @@ impl Space {
 pub(super) type Appended = Option<(Index, Term)>;
 
 impl Node {
-    /// Lets the node keep some space for the statements that free space, and for its own work. Its disk should
-    /// [hold that reserve](crate::disk::DeferringDisk::with_reserve). A full disk then ends no node, even if it has peers.
-    pub fn keep_reserve(&mut self) -> Result<(), Error> {
-        let space = &mut self.gateway.space;
-        (space.keeps_reserve, space.is_current, space.knows_store) = (true, false, false);
-        self.measure_space()?;
-        self.hold_reserve()
-    }
-
     /// The bytes that the node can still write, with its reserve. `None` if the disk cannot tell.
     pub fn free_space(&self) -> Option<u64> {
         self.gateway.space.measured.map(|room| room.free)
@@ -137,7 +125,7 @@ impl Node {
 
     /// Gives the reserve to the changes that have found no space.
     pub(super) fn draw_on_reserve(&self) -> Result<(), Error> {
-        if self.gateway.space.keeps_reserve { Ok(self.disk.catch_up()?) } else { Ok(()) }
+        Ok(self.disk.catch_up()?)
     }
 
     /// Whether the node has peers, and changes that wait for space.
@@ -152,7 +140,7 @@ impl Node {
         if self.gateway.space.is_current && self.gateway.space.promised == 0 {
             return Ok(());
         }
-        self.gateway.space.is_current = self.gateway.reads.are_deferred;
+        self.gateway.space.is_current = true;
         let promised = std::mem::take(&mut self.gateway.space.promised);
         let promised = if self.gateway.proposals.under_way() > 0 { promised } else { 0 };
         if let Some(usage) = &self.gateway.space.temporary {
@@ -169,9 +157,7 @@ impl Node {
             self.gateway.space.cost = store.storage().cost();
             let status = store.storage().status();
             self.gateway.space.data = status.size;
-            if self.gateway.space.keeps_reserve {
-                self.gateway.space.reserve = Room::reserve_for(&status, self.gateway.space.cost);
-            }
+            self.gateway.space.reserve = Room::reserve_for(&status, self.gateway.space.cost);
             store.note_free_space(free);
             store.limit_collection(free.map(|free| free / 2))
         });
@@ -182,10 +168,10 @@ impl Node {
         Ok(())
     }
 
-    /// Elects a node without peers as it opens, if its disk can keep that election waiting for space.
+    /// Elects a node without peers as it opens, because its disk can keep that election waiting for space.
     /// Each start then arrives at the same term and entry until they are stored, so they are as good as durable.
     pub(super) fn lead_without_space(&mut self) {
-        if self.disk.can_fall_behind() && self.is_alone() {
+        if self.is_alone() {
             self.raft.lead_alone();
         }
     }
@@ -204,13 +190,5 @@ impl Node {
         }
         let entries = self.raft.unpersisted().map_or(&[][..], |unpersisted| unpersisted.entries);
         self.is_mute() || entries.iter().any(|entry| !matches!(entry.payload, Payload::Empty))
-    }
-
-    /// Ends a node with peers and no reserve whose changes wait for space, before the messages of its turn can leave.
-    pub(super) fn end_if_behind_peers(&self) -> Result<(), Error> {
-        if self.is_mute() && !self.gateway.space.keeps_reserve {
-            return Err(disk::Error::new("write", "the log or the store", ErrorKind::NoSpace).into());
-        }
-        Ok(())
     }
 }

@@ -93,7 +93,7 @@ impl Gateway {
     /// The size of a part. On a full disk, removals go in parts that fit, because a B+ tree can free its log between them.
     fn part_bytes(&self, number: u64, effect: Effect) -> usize {
         let most = self.options.part_bytes(number);
-        if effect == Effect::Adds || !self.space.keeps_reserve {
+        if effect == Effect::Adds {
             return most;
         }
         // No key of a row has less than four bytes.

@@ -96,26 +96,57 @@ impl Registrar {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
+    /// Two plugins have this name.
     #[error("two plugins have the name {0}: leave one out")]
     SameName(&'static str),
+    /// [`Plugin::start`] has failed.
     #[error("the plugin {plugin} cannot start: {reason}")]
-    Start { plugin: &'static str, reason: StartError },
+    Start {
+        /// The name of the plugin.
+        plugin: &'static str,
+        /// What it has returned.
+        reason: StartError,
+    },
+    /// The name of a function is in use.
     #[error("the plugin {plugin} cannot add the function {function}, which {owner} has already: rename it")]
-    FunctionTaken { plugin: &'static str, function: &'static str, owner: Owner },
+    FunctionTaken {
+        /// The plugin that came second.
+        plugin: &'static str,
+        /// The name.
+        function: &'static str,
+        /// Who has it.
+        owner: Owner,
+    },
+    /// SQL could not call a function without quotes.
     #[error(
         "the plugin {plugin} cannot add the function {function:?}: use lower-case letters, digits and underscores, and no \
          digit first"
     )]
-    FunctionName { plugin: &'static str, function: &'static str },
+    FunctionName {
+        /// The name of the plugin.
+        plugin: &'static str,
+        /// The name that is refused.
+        function: &'static str,
+    },
+    /// The name of a storage engine is in use.
     #[error("the plugin {plugin} cannot add the storage engine {engine}, which {owner} has already: rename it")]
-    EngineTaken { plugin: &'static str, engine: EngineName, owner: Owner },
+    EngineTaken {
+        /// The plugin that came second.
+        plugin: &'static str,
+        /// The name.
+        engine: EngineName,
+        /// Who has it.
+        owner: Owner,
+    },
 }
 
 /// Who has a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Owner {
+    /// The name is built in.
     Orrery,
+    /// The plugin with this name has added it.
     Plugin(&'static str),
 }
 

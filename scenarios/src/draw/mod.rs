@@ -191,14 +191,7 @@ impl Scenario {
         let clients = (1..=size.clients)
             .map(|id| plan.program(id, size.share(id), &mut Region::client(input, seed, id)))
             .collect();
-        let mut faults = faults::schedule(&mut region("faults"), &size, faults_mode, old_data);
-        if options.percent(50) {
-            for fault in &mut faults {
-                if let crate::FaultKind::DiskFull { node, free, for_us } = fault.kind {
-                    fault.kind = crate::FaultKind::WaitForSpace { node, free, for_us };
-                }
-            }
-        }
+        let faults = faults::schedule(&mut region("faults"), &size, faults_mode, old_data);
 
         let mut scenario = Self {
             seed,

@@ -48,9 +48,7 @@ pub(super) use declaration;
 
 fn check_inner(fault: &FaultKind) -> Result<(), (String, String)> {
     // These change how the universe is built, which looks only at the list of faults.
-    if fault.is_from_start()
-        || matches!(fault, FaultKind::WaitForSpace { .. } | FaultKind::Misdirect { .. } | FaultKind::Statement { .. })
-    {
+    if fault.is_from_start() || matches!(fault, FaultKind::Misdirect { .. } | FaultKind::Statement { .. }) {
         return Err(("fault".to_owned(), format!("a {} cannot stand within another fault", fault.name())));
     }
     fault.check().map_err(|(field, reason)| (format!("fault.{field}"), reason))

@@ -134,7 +134,7 @@ impl FaultKind {
             Self::LoseKind { .. } | Self::BadLink { .. } => FaultClass::Messages,
             Self::DiskStall { .. } => FaultClass::SlowDisk,
             Self::DiskErrors { .. } => FaultClass::DiskErrors,
-            Self::DiskFull { .. } | Self::WaitForSpace { .. } => FaultClass::FullDisk,
+            Self::DiskFull { .. } => FaultClass::FullDisk,
             Self::Evictions { .. } => FaultClass::DroppedPages,
             Self::HandOver { .. } => FaultClass::Transfer,
             Self::Rot { .. }

@@ -14,14 +14,6 @@ macro_rules! declaration {
             free: u64,
             for_us: u64 = duration,
         }
-        /// Like `disk_full`, for nodes that are set up like the server: they keep changes in memory while their disk is full. A
-        /// node without peers then goes on. With one such fault, all nodes are set up like this for the whole run.
-        WaitForSpace = "wait for space" {
-            node: u8 = node,
-            /// How many bytes can still be written.
-            free: u64,
-            for_us: u64 = duration,
-        }
     ; } };
 }
 pub(super) use declaration;
@@ -48,25 +40,5 @@ impl Definition for kinds::DiskFull {
         world.fill_disk(node, Some(self.free));
         world.later(self.for_us, Box::new(move |world| world.fill_disk(node, None)));
         true
-    }
-}
-
-impl kinds::WaitForSpace {
-    fn on_the_disk(&self) -> kinds::DiskFull {
-        kinds::DiskFull { node: self.node, free: self.free, for_us: self.for_us }
-    }
-}
-
-impl Definition for kinds::WaitForSpace {
-    fn text(&self) -> String {
-        format!("{}, and changes wait for space", self.on_the_disk().text())
-    }
-
-    fn for_us(&self) -> Option<u64> {
-        Some(self.for_us)
-    }
-
-    fn strike(&self, world: &dyn World) -> bool {
-        self.on_the_disk().strike(world)
     }
 }

@@ -100,7 +100,7 @@ impl Host {
             Node::open(config, disk.clone(), 0, &mut |disk, freshness| TREE.open(disk.clone(), "store", freshness));
         let (node, connection) = (node.expect(SOUND), Connection::local());
         let mut host = Self { disk, node, connection, received: BytesMut::new(), status: Status::Idle };
-        host.node.tell_time(START_MS);
+        host.node.tell_clocks(START_MS, 0);
         while host.node.raft().role() != Role::Leader {
             host.node.step(Input::Tick).expect(SOUND);
             host.turn();

@@ -82,8 +82,8 @@ async fn by_time<C: Client>(
 ) -> Result<(), Stop> {
     session.record().historic = true;
     let begin = format!("BEGIN READ ONLY AS OF SYSTEM TIME {past}");
-    // The time is in the future of a gateway whose clock is slow.
-    let refusals = [SqlState::INVALID_PARAMETER_VALUE];
+    // The time is in the future of a gateway whose clock is slow, or the gateway knows that a clock is or was wrong.
+    let refusals = [SqlState::INVALID_PARAMETER_VALUE, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
     if session.attempt_to(&begin, &[], &refusals).await?.is_err() {
         return Ok(());
     }

@@ -204,7 +204,7 @@ impl Cluster {
             Event::Closed(connection) => self.peers.closed(connection),
         }
         if let Some(peer) = self.peers.to_greet.take() {
-            node.greet(peer);
+            node.step(Input::Connected(peer))?;
         }
         Ok(())
     }
@@ -220,7 +220,7 @@ impl Cluster {
             Frame::Signal(Signal::Refused(refusal)) => self.refused(from, refusal)?,
             Frame::Signal(Signal::HoldTransactions) => self.handover.begin_to_hold(node.raft()),
             Frame::Signal(Signal::Transfer(to)) => self.hand_over(to, node.raft()),
-            Frame::Signal(Signal::Node(signal)) => node.step_signal(from, signal)?,
+            Frame::Signal(Signal::Node(signal)) => node.step(Input::Signal(from, signal))?,
         }
         Ok(())
     }
@@ -238,7 +238,7 @@ impl Cluster {
         }
     }
 
-    /// Sends the messages of a turn, and the signals since the last one.
+    /// Sends the signals and the messages of a turn.
     pub fn send(&mut self, signals: Vec<(NodeId, node::Signal)>, messages: &[Message]) -> Result<(), Error> {
         if std::mem::take(&mut self.is_dirty) {
             self.is_dirty = !crate::space::fits(self.store())?;

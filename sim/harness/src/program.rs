@@ -36,7 +36,7 @@ macro_rules! program {
         static ALLOCATOR: $crate::Allocator = $crate::Allocator;
 
         // A revision would make each edit anywhere compile this crate again.
-        $crate::declare_program!("unknown");
+        $crate::declare_program!("unknown", concat!("cargo run --bin ", env!("CARGO_PKG_NAME"), " --"));
 
         fn main() -> std::process::ExitCode {
             $crate::main(env!("CARGO_PKG_NAME"), $crate::Subjects::new($adapter))
@@ -44,15 +44,14 @@ macro_rules! program {
     };
 }
 
-/// Tells the core the revision of this program, and the package that `cargo run` starts.
+/// Tells the core the revision of this program, and the command that starts it.
 #[macro_export]
 macro_rules! declare_program {
-    ($revision:expr) => {
+    ($revision:expr, $command:expr) => {
         #[allow(unsafe_code, reason = "a static is placed in a named section; nothing is called or dereferenced")]
         #[$crate::linkme::distributed_slice($crate::DECLARED)]
         #[linkme(crate = $crate::linkme)]
-        static PROGRAM: $crate::Program =
-            $crate::Program { revision: $revision, command: concat!("cargo run -p ", env!("CARGO_PKG_NAME"), " --") };
+        static PROGRAM: $crate::Program = $crate::Program { revision: $revision, command: $command };
     };
 }
 

@@ -115,9 +115,9 @@ impl World<'_> {
     fn quiet_down(&mut self) -> Result<(), Broken> {
         self.network.flush();
         let ids = 1..=self.scenario.options.nodes;
-        for node in self.nodes_mut() {
-            let own = node.id();
-            ids.clone().filter(|peer| *peer != own).for_each(|peer| node.greet(peer));
+        for process in self.machines.iter_mut().filter_map(|machine| machine.process.as_mut()) {
+            let own = process.node.id();
+            ids.clone().filter(|peer| *peer != own).for_each(|peer| process.connect(peer));
         }
         self.pass(2 * ELECTION_ROUNDS)?;
         self.settle()

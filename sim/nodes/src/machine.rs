@@ -99,6 +99,7 @@ pub struct Process {
     /// How far a fault has moved its clock.
     pub clock_error_ms: i64,
     has_work: bool,
+    new_peers: Vec<u8>,
     jobs: VecDeque<Job>,
     skew_rounds: u64,
     lock_steps: u64,
@@ -157,16 +158,12 @@ impl Process {
             bytes: choose(dice, &[2_000, u64::MAX]),
             ..Retention::default()
         });
-        let economizes_reads = chance(dice, 600_000);
         config.tuning.analyze_ticks = chance(dice, 200_000).then_some(20);
         (config.version, config.shared_statements) = (version, Some(Arc::clone(statements)));
         let mut node = Node::open(config, files(&machine.disk), seed, &mut |disk, freshness| {
             STORAGE.open(disk.clone(), STORE, freshness)
         })?;
         node.end_faults();
-        if economizes_reads {
-            node.economize_reads();
-        }
         Ok(Self {
             node,
             inputs: Vec::new(),
@@ -177,11 +174,18 @@ impl Process {
             data: Data::Unchecked,
             clock_error_ms: 0,
             has_work: true,
+            new_peers: Vec::new(),
             jobs: VecDeque::new(),
             skew_rounds: below(dice, SKEW_ROUNDS),
             lock_steps: 0,
             listener: None,
         })
+    }
+
+    /// The node learns of a new connection with its next inputs.
+    pub fn connect(&mut self, peer: u8) {
+        self.new_peers.push(peer);
+        self.has_work = true;
     }
 
     /// Gives the node the inputs of a round. Returns whether it needs a turn.
@@ -197,13 +201,14 @@ impl Process {
             round * ROUND_MS,
         );
         node.hold_chores(is_held);
+        self.new_peers.drain(..).try_for_each(|peer| node.step(Input::Connected(peer)))?;
         if ticks {
             node.step(Input::Tick)?;
         }
         for Packet { from, content, .. } in self.inputs.drain(..) {
             match content {
                 Content::Message(message) => node.step(Input::Peer(message))?,
-                Content::Signal(signal) => node.step_signal(from, signal)?,
+                Content::Signal(signal) => node.step(Input::Signal(from, signal))?,
                 Content::Request(request) => node.step(Input::Client(request))?,
                 Content::Reply(_) => unreachable!("replies go to clients"),
             }
@@ -268,7 +273,7 @@ impl Process {
 
     pub fn output(&mut self) -> impl Iterator<Item = Packet> {
         let from = self.node.id();
-        let signals = self.node.take_signals().into_iter().map(|(to, signal)| (to, Content::Signal(signal)));
+        let signals = self.ready.signals.drain(..).map(|(to, signal)| (to, Content::Signal(signal)));
         let messages = self.ready.messages.drain(..).map(|message| (message.to(), Content::Message(message)));
         let replies = self.ready.replies.drain(..).map(|reply| (CLIENTS, Content::Reply(reply)));
         signals.chain(messages).chain(replies).map(move |(to, content)| Packet { from, to, content })

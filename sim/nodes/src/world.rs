@@ -275,9 +275,9 @@ impl<'a> World<'a> {
             return Err(Broken::safety("durability", "corruption", message));
         }
         monitor::opened(&mut self.monitor, &process.node)?;
-        for peer in self.nodes_mut() {
-            peer.greet(id);
-            process.node.greet(peer.id());
+        for peer in self.machines.iter_mut().filter_map(|machine| machine.process.as_mut()) {
+            peer.connect(id);
+            process.connect(peer.node.id());
         }
         self.machine(id).process = Some(process);
         Ok(())

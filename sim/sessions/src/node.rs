@@ -71,7 +71,7 @@ impl SingleNode {
             ..Config::new(1)
         };
         let mut node = Node::open(config, disk, 0, &mut |_, _| Ok(AnyStorage::in_memory())).expect(SOUND);
-        node.tell_time(TIME_MS);
+        node.tell_clocks(TIME_MS, 0);
         let mut host = Self {
             node,
             ready: Ready::default(),

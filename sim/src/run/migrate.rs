@@ -15,9 +15,13 @@ pub fn migrate(trace: &mut Value, format: u32) {
     to_6(trace);
 }
 
-/// Format 6 names its system, and has a field for the branch, which was stored as four knobs.
+/// Format 6 names its system, and has a field for the branch, which was stored as four knobs. Each node now
+/// waits for space on a full disk, so the fault `wait_for_space` is `disk_full`.
 fn to_6(trace: &mut Value) {
     trace["format"] = json!(6);
+    if let Some(faults) = trace.pointer_mut("/scenario/faults") {
+        rename(faults, "wait_for_space", "disk_full");
+    }
     let Some(knobs) = trace.pointer_mut("/scenario/knobs").and_then(Value::as_object_mut) else { return };
     let [probe, earlier_passes, seed, crash] = ["probe", "earlier_passes", "seed", "crash"]
         .map(|name| knobs.remove(&format!("branch.{name}")).unwrap_or(json!(0)));
@@ -70,6 +74,20 @@ fn to_2(trace: &mut Value) {
         if let Some(us) = fault.remove("at_us") {
             fault.insert("when".to_owned(), json!({"time": {"us": us}}));
         }
+    }
+}
+
+/// Renames a field at any depth, because a fault can stand within another one.
+fn rename(value: &mut Value, old: &str, new: &str) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| rename(item, old, new)),
+        Value::Object(fields) => {
+            if let Some(field) = fields.remove(old) {
+                fields.insert(new.into(), field);
+            }
+            fields.values_mut().for_each(|field| rename(field, old, new));
+        }
+        _ => {}
     }
 }
 

@@ -46,14 +46,13 @@ type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 /// The system of a seed, or `None` for the cluster. 70 of 100 seeds draw a system with several nodes. The shares give each system at
 /// least a tenth of the CPU time, and sessions the most, because they test the most code.
 ///
-/// The first 30 seeds draw the cluster, so that the first runs of a user show one. So do all seeds if an override means something
-/// only to the cluster.
+/// All seeds draw the cluster if an override means something only to the cluster.
 fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     fn of<S: System<Overrides = Overrides>>() -> Drawn {
         (S::NAME, |seed, overrides| Universe::of::<S>(S::draw(seed, overrides)))
     }
     let of_the_cluster = scenarios::Overrides { ops: None, faults: None, ..overrides.clone() };
-    if seed < 30 || of_the_cluster != scenarios::Overrides::default() {
+    if of_the_cluster != scenarios::Overrides::default() {
         return None;
     }
     match below(&mut stream(seed, "system", 0), 100) {
@@ -83,12 +82,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_first_seeds_draw_several_systems() {
+        let systems = (0..30).map(|seed| drawn(seed, &scenarios::Overrides::default()).map(|(name, _)| name));
+        assert!(systems.collect::<std::collections::BTreeSet<_>>().len() >= 5);
+    }
+
+    #[test]
     fn the_options_of_a_scenario_lead_back_to_its_system() {
         let free = scenarios::Overrides::default();
         let seed = (0..100).find(|seed| draw(*seed, &free).describe().name == Store::NAME).unwrap();
         assert_eq!(Cluster::options(seed, Store::NAME, &free), "");
         assert_eq!(Cluster::options(seed, "bank", &free), " --system cluster");
-        assert_eq!(Cluster::options(1, "bank", &free), "");
+        let of_cluster = (0..100).find(|seed| drawn(*seed, &free).is_none()).unwrap();
+        assert_eq!(Cluster::options(of_cluster, "bank", &free), "");
         let nodes = scenarios::Overrides { nodes: Some(3), ..free };
         assert_eq!(Cluster::options(seed, "bank", &nodes), " --nodes 3");
     }

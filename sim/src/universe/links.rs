@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use engine::node::protocol::Message;
+
 use super::orrery::Packet;
 use super::{Universe, tasks};
 use crate::hardware::draw::{Dice, below, chance};
@@ -30,7 +32,10 @@ impl Universe {
         let Some(links) = all.iter_mut().find(|links| links.nodes.contains(&from) != links.nodes.contains(&to)) else {
             return Some(now);
         };
-        let (busy, mut bytes) = (links.busy_ns.entry((from, to)).or_default(), packet.encode());
+        let busy = links.busy_ns.entry((from, to)).or_default();
+        // A signal has a few bytes, and the server never drops one for a full queue.
+        let Packet::Peer(message) = packet else { return Some(now.max(*busy) + links.latency_us * 1_000) };
+        let mut bytes = message.encode().expect("a message encodes");
         let end = now.max(*busy) + bytes.len() as u64 * 1_000_000_000 / links.bytes_per_second;
         if end > now + LONGEST_QUEUE_NS {
             self.count("message dropped by a full link");
@@ -42,9 +47,9 @@ impl Universe {
             self.count("message corrupted");
             let bit = below(&mut dice, bytes.len() as u64 * 8) as usize;
             bytes[bit / 8] ^= 1 << (bit % 8);
-            *packet = Packet::decode(&bytes)?;
+            *message = Message::decode(&bytes).ok()?;
         } else {
-            *packet = Packet::decode(&bytes).expect("an intact message decodes");
+            *message = Message::decode(&bytes).expect("an intact message decodes");
         }
         Some(end + links.latency_us * 1_000)
     }

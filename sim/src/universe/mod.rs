@@ -39,6 +39,7 @@ use std::rc::{Rc, Weak};
 
 use checkers::raft::Monitor;
 use checkers::timestamps::Stamp;
+use engine::mvcc::Era;
 use rand_core::Rng as _;
 use scenarios::file::Logged;
 use scenarios::streams::stream;
@@ -139,6 +140,8 @@ pub struct Universe {
     timed: bool,
     /// The times of commits, if nodes are told the time.
     pub stamps: RefCell<Vec<Stamp>>,
+    /// By the index of their entries. After a clock was set back, the times of commits are ahead of those that clients name.
+    eras: RefCell<BTreeMap<u64, Era>>,
     /// `None` if the run is not filmed.
     camera: RefCell<Option<Camera>>,
     /// How often each kind of fault happened.
@@ -224,6 +227,7 @@ impl Universe {
             filmed,
             timed: scenario.needs_time(),
             stamps: RefCell::default(),
+            eras: RefCell::default(),
             camera: RefCell::new(filmed.then(|| Camera::new(scenario.nodes))),
             faults: RefCell::default(),
             scenario,
@@ -288,6 +292,11 @@ impl Universe {
     /// then nodes get no time, and commits have none.
     pub fn time_of(&self, id: u8) -> Option<u64> {
         self.timed.then(|| BEGINNING_MS + self.clock(id).local(now_ns()) / 1_000_000)
+    }
+
+    /// The era of the clock at a position of the log.
+    pub fn era_at(&self, position: u64) -> Era {
+        self.eras.borrow().range(..=position).next_back().map_or_else(Era::default, |(_, era)| *era)
     }
 
     pub fn clock(&self, id: u8) -> NodeClock {

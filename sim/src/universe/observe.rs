@@ -54,6 +54,8 @@ impl Universe {
         self.film_input(node, input);
         match input {
             Input::Tick => self.monitor.borrow_mut().ticked(usize::from(id)),
+            // It drops all messages of its peers.
+            Input::Packet(_) if node.node.is_mute() => {}
             Input::Packet(packet) => {
                 if let Some(request) = packet.envelope().and_then(messages::request) {
                     let Status { role, term, vote, recovering, last, last_term, .. } = node.status();
@@ -68,10 +70,13 @@ impl Universe {
     }
 
     /// A node has taken all inputs that had arrived, and has sent all its packets.
-    pub fn observe_rest(&self, id: u8) {
+    pub fn observe_rest(&self, id: u8, node: &OrreryNode) {
         self.film_rest(id);
         let result = self.monitor.borrow_mut().ended_step(usize::from(id));
-        self.judge(result, id);
+        // A node that waits for space cannot send the votes that it owes.
+        if !node.node.is_mute() {
+            self.judge(result, id);
+        }
     }
 
     /// A node has recovered from its disk. `silent` says that the disk may be an older image.
@@ -153,7 +158,9 @@ impl Universe {
                 slot.forgotten.set(0);
             }
         }
-        self.observe_status(id, &status);
+        if !node.withholds_hard_state() {
+            self.observe_status(id, &status);
+        }
         self.follow_commits(node, status.commit);
         self.observe_packets(id, &status, output, output.persisted.is_some() || node.lacks_state());
         if let Some(&(last, _)) = output.applied.last() {
@@ -191,6 +198,9 @@ impl Universe {
             if let Repair::StoreRebuilt(damage) = node.repair() {
                 slot.stateless.set(true);
                 self.check_loss(id, &damage);
+            }
+            if node.node.is_mute() {
+                return;
             }
             let result = self.monitor.borrow_mut().restored(usize::from(id), node.base().0, status.last);
             return self.judge(result, id);

@@ -362,6 +362,9 @@ impl Universe {
     fn judgement(&self, record: &mut Record, last: Option<&FinalRead>) -> Verdict {
         record.merge();
         record.all.stamps = self.stamps.take();
+        for answer in &mut record.all.times {
+            answer.time = self.era_at(answer.position).store_time(answer.time);
+        }
         let stats = record.all.stats();
         record.checks.push(("raft".into(), self.monitor.borrow().comparisons()));
         if self.scenario.checks_all_data() {

@@ -8,7 +8,7 @@ use engine::node::{NEXT_VERSION, VERSION};
 use sim_core::isolation::resume_caught_panic;
 use tracing::Instrument;
 
-use super::orrery::OrreryNode;
+use super::orrery::{OrreryNode, Packet};
 use super::turn::{Input, Output};
 use super::{Death, Universe, tasks};
 use crate::hardware::disk::SimDisk;
@@ -66,6 +66,9 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
             universe.observe_write(id, &node.borrow());
             more = node.borrow_mut().ready(&mut output)?;
             resume_caught_panic();
+            if universe.timed {
+                universe.eras.borrow_mut().extend(node.borrow_mut().new_eras());
+            }
             universe.observe(id, &node.borrow(), &output);
             slot.sending.set(!output.packets.is_empty());
             wait_for_disk(universe, id, &disk).await;
@@ -78,7 +81,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
                 universe.send(Address::Node(id), to, packet);
             }
         }
-        universe.observe_rest(id);
+        universe.observe_rest(id, &node.borrow());
         if slot.stopping.get() && node.borrow_mut().shut_down()? {
             return Err(Death::ShutDown);
         }
@@ -88,7 +91,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
 /// Gives a node the next input that has arrived. Returns false if there is none.
 fn take_input(universe: &Universe, id: u8, node: &mut OrreryNode) -> Result<bool, Death> {
     let Some(input) = universe.node(id).inbox.borrow_mut().pop_front() else { return Ok(false) };
-    if let (Input::Tick, Some(time)) = (&input, universe.time_of(id)) {
+    if let (Input::Tick | Input::Packet(Packet::Signal(..)), Some(time)) = (&input, universe.time_of(id)) {
         node.tell_time(time);
     }
     if matches!(input, Input::Tick) {

@@ -94,6 +94,9 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
         }
         assert!(bugs.insert(name), "two bugs are named {name}");
     }
+    for trace in files(&folder.join("traces"), "json") {
+        assert!(bugs.contains(trace.file_stem().unwrap().to_str().unwrap()), "{} has no bug", trace.display());
+    }
     // These folders are measured by `tools/plants/hunt`.
     let hunted = series.lines().filter(|line| {
         ["blind-", "repaired/", "operations/", "shortcuts/"].iter().any(|folder| line.starts_with(folder))

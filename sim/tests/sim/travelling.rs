@@ -132,6 +132,6 @@ fn why_finds_the_moment_at_which_a_race_is_decided() {
     assert_has(&folder.sim("why a.min.json", 0), &["100 % │", "the failure is certain from"]);
     folder.sim("report a.min.json --out a.html", 1);
     assert_has(&folder.read("a.html"), &["\"odds\":{\"branches\":16"]);
-    folder.sim("--seed 1 --ops 5 --faults none --trace passing.json", 0);
+    folder.sim("--system cluster --seed 1 --ops 5 --faults none --trace passing.json", 0);
     assert_has(&folder.sim("why passing.json", 2), &["no failure to explain"]);
 }

@@ -54,7 +54,8 @@ impl Era {
         FORMAT.serialize(&self).expect("numbers encode")
     }
 
-    pub(super) fn decode(value: Option<&[u8]>) -> Result<Self, storage::Error> {
+    /// Reads the value of [`Era::KEY`].
+    pub fn decode(value: Option<&[u8]>) -> Result<Self, storage::Error> {
         Ok(value.map(|bytes| FORMAT.deserialize(bytes)).transpose()?.unwrap_or_default())
     }
 }

@@ -43,20 +43,34 @@ pub(super) enum Record {
     End,
 }
 
+/// Why a backup cannot be restored.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RestoreError {
+    /// The file does not begin like a backup.
     #[error("it is no backup of Orrery")]
     Foreign,
+    /// The file ends before its last record.
     #[error("it is incomplete: it ends after {length} bytes")]
-    Truncated { length: u64 },
+    Truncated {
+        /// The bytes that it has.
+        length: u64,
+    },
+    /// A record is malformed, or has a wrong checksum.
     #[error("it is damaged after byte {offset}: {reason}")]
-    Damaged { offset: u64, reason: &'static str },
+    Damaged {
+        /// Where the last good record ends.
+        offset: u64,
+        /// What is wrong with the next one.
+        reason: &'static str,
+    },
     /// A later version has written it.
     #[error(transparent)]
     Format(#[from] encoding::Error),
+    /// The file cannot be read.
     #[error(transparent)]
     Read(#[from] io::Error),
+    /// The new store cannot be written.
     #[error("cannot write the new store: {0}")]
     Store(#[from] mvcc::Error),
 }
@@ -110,6 +124,7 @@ impl<R: Read> BackupReader<R> {
         }
     }
 
+    /// The position, the time and the size of the data in the backup.
     pub fn header(&self) -> BackupHeader {
         self.header
     }

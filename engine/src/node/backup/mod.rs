@@ -59,6 +59,7 @@ pub enum BackupStep {
     Waiting,
     /// The next bytes of the file.
     Part(Vec<u8>),
+    /// The last part has been handed out.
     Ended,
 }
 
@@ -66,14 +67,19 @@ pub enum BackupStep {
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
+    /// No quorum has answered in time, and the backup may not be stale.
     #[error("the node cannot confirm that it has all acknowledged commits: it reaches no quorum, or is far behind")]
     Unconfirmed,
+    /// The node waits for a snapshot.
     #[error("the node has no complete data: it still fetches that from a peer")]
     NoData,
+    /// The node has installed a snapshot meanwhile.
     #[error("the node has replaced its data by that of a peer during the backup")]
     Interrupted,
+    /// The store has failed.
     #[error("the node cannot read its store: {0}")]
     Store(#[from] mvcc::Error),
+    /// The node is in quarantine.
     #[error("the data of the node differ from those of its peers: take the backup from another node")]
     Differs,
 }

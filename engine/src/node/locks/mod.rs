@@ -31,7 +31,9 @@ use crate::raft::{Index, NodeId, Term};
 /// What a gateway and the leader tell each other about locks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LockMessage {
+    /// The sender.
     pub from: NodeId,
+    /// The receiver.
     pub to: NodeId,
     term: Term,
     /// The gateway's number of the link.

@@ -39,9 +39,12 @@ knob! {
     RATE = "snapshot.rate", 256 << 10, at least 4096
 }
 
+/// One step of the transfer of a snapshot: a request for a chunk, or its answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SnapshotMessage {
+    /// The sender.
     pub from: NodeId,
+    /// The receiver.
     pub to: NodeId,
     /// The receiver's name for its attempt.
     pub transfer: u64,

@@ -160,19 +160,17 @@ impl Cluster {
     pub fn connect(&mut self, ids: &[NodeId]) {
         self.signalling.extend(ids);
         for &id in ids {
-            ids.iter().filter(|peer| **peer != id).for_each(|peer| self.node_mut(id).unwrap().greet(*peer));
+            ids.iter()
+                .filter(|peer| **peer != id)
+                .for_each(|peer| self.node_mut(id).unwrap().step(Input::Connected(*peer)).unwrap());
         }
     }
 
     /// Gives a node an input, and ends its turn.
     pub fn input(&mut self, id: NodeId, input: Input) {
-        self.turn(id, |node| node.step(input));
-    }
-
-    fn turn(&mut self, id: NodeId, step: impl FnOnce(&mut Node) -> Result<(), Error>) {
         let host = self.hosts.get_mut(&id).unwrap();
         let Some(node) = &mut host.node else { return };
-        if let Err(error) = step(node) {
+        if let Err(error) = node.step(input) {
             host.node = None;
             return self.stopped.as_mut().unwrap_or_else(|| panic!("node {id} stops: {error}")).push((id, error));
         }
@@ -181,7 +179,7 @@ impl Cluster {
         while more {
             more = node.ready(&mut ready).unwrap();
             if self.signalling.contains(&id) {
-                self.signals.extend(node.take_signals().into_iter().map(|(to, signal)| (id, to, signal)));
+                self.signals.extend(ready.signals.drain(..).map(|(to, signal)| (id, to, signal)));
             }
             let lost = |message: &Message| match message {
                 Message::Raft(_) | Message::Snapshot(_) | Message::Version { .. } | Message::Readers { .. } => false,
@@ -203,7 +201,7 @@ impl Cluster {
             self.delays += usize::from(self.replies.is_empty());
             for (from, to, signal) in std::mem::take(&mut self.signals) {
                 if self.signalling.contains(&to) && !self.isolated.contains(&from) && !self.isolated.contains(&to) {
-                    self.turn(to, |node| node.step_signal(from, signal));
+                    self.input(to, Input::Signal(from, signal));
                 }
             }
             self.deliver();
@@ -222,7 +220,7 @@ impl Cluster {
 
     /// Sets a node's clock, which does not move by itself.
     pub fn tell_time(&mut self, id: NodeId, time: u64) {
-        self.hosts.get_mut(&id).unwrap().node.as_mut().unwrap().tell_time(time);
+        self.hosts.get_mut(&id).unwrap().node.as_mut().unwrap().tell_clocks(time, time);
     }
 
     pub fn tick(&mut self, id: NodeId) {

@@ -152,6 +152,8 @@ fn only_writes_fail_until_there_is_space() {
     assert_eq!(client.execute("COMMIT", true), Err(SqlState::DISK_FULL));
     assert_eq!(rows(&mut client), 1);
     disk.limit_space(1 << 30);
+    client.node.step(Input::Tick).unwrap();
+    client.node.ready(&mut Ready::default()).unwrap();
     client.execute("INSERT INTO t VALUES (2)", false).unwrap();
     assert_eq!(rows(&mut client), 2);
 }
@@ -175,7 +177,6 @@ fn a_commit_in_the_log_succeeds_though_the_disk_has_become_full() {
 fn only_removals_may_use_the_reserve() {
     let disk = FaultyDisk::default();
     let mut client = Alone::start(&disk);
-    client.node.keep_reserve().unwrap();
     client.execute("CREATE TABLE t (id INTEGER PRIMARY KEY)", false).unwrap();
     client.execute("INSERT INTO t VALUES (1), (2)", false).unwrap();
     disk.limit_space(2 << 20);
@@ -228,11 +229,8 @@ fn append(prev_index: u64, commands: Vec<Command>) -> Input {
 /// Node 1 of three, which keeps a reserve and defers the writes that find no space.
 fn start_follower(disk: &FaultyDisk) -> Node {
     node::format(disk).unwrap();
-    let deferring = DeferringDisk::new(disk.clone());
     let config = Config { peers: [2, 3].into(), ..config() };
-    let mut node = Node::open(config, AnyDisk::local(deferring.clone()), 1, &mut open_store).unwrap();
-    node.keep_reserve().unwrap();
-    node
+    Node::open(config, AnyDisk::local(DeferringDisk::new(disk.clone())), 1, &mut open_store).unwrap()
 }
 
 #[test]
@@ -283,7 +281,6 @@ fn a_full_follower_takes_no_removal_whose_pages_would_use_up_its_reserve() {
         let mut store =
             |disk: &AnyDisk, _| BTree::open(disk.clone(), "store", BTreeOptions::default()).map(AnyStorage::BTree);
         let mut node = Node::open(config, AnyDisk::local(disk.clone()), 1, &mut store).unwrap();
-        node.keep_reserve().unwrap();
         node.step(append(0, write(1, ROWS, Some(vec![7; 900])))).unwrap();
         while node.ready(&mut Ready::default()).unwrap() {}
         if peers_have_room {

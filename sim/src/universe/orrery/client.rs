@@ -292,7 +292,12 @@ impl SimClient {
 
 /// The time of the newest commit that a node has applied.
 pub(super) fn commit_time(universe: &Universe) -> Option<u64> {
-    universe.stamps.borrow().last().map(|stamp| stamp.time).filter(|time| *time > 0)
+    universe
+        .stamps
+        .borrow()
+        .last()
+        .map(|stamp| universe.era_at(stamp.position).clock_time(stamp.time))
+        .filter(|time| *time > 0)
 }
 
 fn unreachable_gateway() -> sql::Error {

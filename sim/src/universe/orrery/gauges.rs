@@ -42,7 +42,8 @@ pub fn read(
     let is_lsm = matches!(store.storage(), AnyStorage::Lsm(_));
     let is_aside = |path: &str| is_lsm && path.starts_with("store/") && path.ends_with(".damaged");
     let is_marker = |path: &str| path.rsplit('/').next().and_then(closed::label).is_some();
-    let is_counted = |path: &str| !is_aside(path) && !is_file_of_keyring(path) && !is_marker(path);
+    let is_counted =
+        |path: &str| !is_aside(path) && !path.starts_with("reserve/") && !is_file_of_keyring(path) && !is_marker(path);
     let files = disk.files().iter().filter(|(path, _)| is_counted(path)).count() as u64;
     gauges.push(gauge("files", files, FILES + tables));
     if *checks_all_data {

@@ -11,15 +11,16 @@ use std::sync::Arc;
 use checkers::Violation;
 use checkers::raft::Voters;
 use engine::disk::AnyDisk;
-use engine::disk::{DeferringDisk, ErrorKind};
-use engine::node::{self, Config, Decided, Error, GatewayOptions, Job, Ready, Retention, Tuning};
+use engine::disk::ErrorKind;
+use engine::mvcc::Era;
+use engine::node::{self, Command, Config, Decided, Error, GatewayOptions, Job, Ready, Retention, Tuning};
 use engine::raft::{self, Entry, Payload, Plan};
 use engine::sql::Locking;
 use engine::sql::types::Dialect;
 use engine::storage;
 use engine_postgres::Response;
 use scenarios::file::MAX_STATEMENT_STEPS;
-use scenarios::{EngineOptions, FaultKind, Scenario};
+use scenarios::{EngineOptions, Scenario};
 
 use super::causes::Watch;
 use super::postgres::{Host, Order, client_of};
@@ -70,8 +71,6 @@ pub struct OrreryNode {
     /// `None` if jobs have no temporary files.
     temporary: Option<NodeFiles>,
     stack_bytes: usize,
-    /// Whether the node is like the server: alone, and on a disk that defers changes.
-    survives_full_disk: bool,
     /// Decides how long their accesses to the store take.
     paces: Dice,
     client_timeout_ms: u32,
@@ -82,6 +81,9 @@ pub struct OrreryNode {
     /// The base of the log after the last two turns.
     bases: [u64; 2],
     has_new_store: bool,
+    ticks: u64,
+    /// As of the last call of [`Self::new_eras`].
+    era: Era,
     watch: Watch,
 }
 
@@ -91,23 +93,19 @@ impl OrreryNode {
         let Orrery { scenario, parsed, causes, lock_waits, .. } = orrery;
         let storage = scenario.engine.storage_of(id);
         let layout = scenario.engine.layouts.get(&id).copied().unwrap_or_default().of_process(seed);
-        let waits_for_space = scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::WaitForSpace { .. }));
         let files = encryption::unlock(disk, scenario.engine.encrypted.contains(&id), seed);
-        let files = files.map_err(|error| death(error.into()))?;
-        let seen = if waits_for_space { AnyDisk::new(DeferringDisk::new(files.clone())) } else { files.clone() };
-        let survives_full_disk = waits_for_space && scenario.nodes == 1;
+        let files = files.map_err(failed_start)?;
         let has_new_store = Cell::new(false);
         let mut open = |disk: &AnyDisk, freshness| {
             has_new_store.set(freshness == node::Freshness::Empty);
             storage.open_with(disk.clone(), "store", freshness, layout)
         };
-        let temporary = NodeFiles::open(scenario, seed, disk, &files).map_err(|error| death(error.into()))?;
+        let temporary = NodeFiles::open(scenario, seed, disk, &files).map_err(failed_start)?;
         let mut config = config(scenario, id);
         config.tuning.compression = layout.compression();
         config.temporary_files = temporary.as_ref().map(|temporary| temporary.files.clone());
         (config.version, config.shared_statements) = (version, Some(Arc::clone(parsed)));
-        let mut node = node::Node::open(config.clone(), seen, seed, &mut open)
-            .map_err(|error| death(check_space(error, survives_full_disk)))?;
+        let mut node = node::Node::open(config.clone(), files.clone(), seed, &mut open).map_err(death)?;
         Ok(Self {
             bases: [node.raft().base_index(); 2],
             has_new_store: has_new_store.get(),
@@ -125,7 +123,8 @@ impl OrreryNode {
             running: Vec::new(),
             temporary,
             stack_bytes: running::stack_bytes(scenario),
-            survives_full_disk,
+            ticks: 0,
+            era: Era::default(),
             lock_steps: Cell::new(0),
             lock_waits: scenario.application().map(|_| Rc::clone(lock_waits)),
             paces: Dice::of([seed, 0, 0, 0]),
@@ -144,6 +143,36 @@ impl OrreryNode {
         self.node.step(input)?;
         self.watch.stepped(&mut self.node, is_tick);
         Ok(())
+    }
+
+    /// The network has no connections. So once in each election timeout, the node gets a new one to each member that is silent.
+    fn reconnect(&mut self) -> Result<(), Death> {
+        let is_due = self.ticks.is_multiple_of(self.options.election_ticks.into());
+        self.ticks += 1;
+        if !is_due {
+            return Ok(());
+        }
+        let is_silent = |peer: &u8| self.node.peer_states().all(|(heard, _)| heard != *peer);
+        let silent: Vec<u8> = self.node.raft().members().others(self.node.id()).filter(is_silent).collect();
+        silent.into_iter().try_for_each(|peer| self.take(node::Input::Connected(peer))).map_err(death)
+    }
+
+    /// The eras of the clock that the last turn has begun, each with the index of its entry.
+    pub fn new_eras(&mut self) -> Vec<(u64, Era)> {
+        let era = self.node.machine().store().era();
+        if std::mem::replace(&mut self.era, era) == era {
+            return Vec::new();
+        }
+        let begun = |&(index, _): &(u64, _)| match Command::decode(self.entry(index)?.payload.command()?).ok()? {
+            Command::Estimate { key, value } if key == Era::KEY => Some((index, Era::decode(value.as_deref()).ok()?)),
+            _ => None,
+        };
+        self.ready.applied.iter().filter_map(begun).collect()
+    }
+
+    /// Whether the node has a term or a vote that waits for space. It has told nobody, and a crash may undo it.
+    pub fn withholds_hard_state(&self) -> bool {
+        self.node.is_mute() && self.node.raft().unpersisted().is_some_and(|it| it.hard_state.is_some())
     }
 
     /// Gives the node what its sessions have asked for.
@@ -224,15 +253,14 @@ fn config(scenario: &Scenario, id: u8) -> Config {
     }
 }
 
-/// Fails the run if a full disk ends a node that must survive it.
-fn check_space(error: Error, survives_full_disk: bool) -> Error {
-    let is_full = matches!(&error, Error::Storage(error) if error.is_full());
-    assert!(!(is_full && survives_full_disk), "a node that waits for space has ended on a full disk: {error}");
-    error
+/// Before the node opens, nothing waits for space.
+fn failed_start(error: engine::disk::Error) -> Death {
+    if error.kind == ErrorKind::NoSpace { Death::DiskError(error.to_string()) } else { death(error.into()) }
 }
 
 /// Why the process ends, in the terms of the universe.
 fn death(error: Error) -> Death {
+    assert!(!matches!(&error, Error::Storage(error) if error.is_full()), "a node has ended on a full disk: {error}");
     match error {
         Error::Storage(storage::Error::Disk(error) | storage::Error::Unreadable(error)) => match error.kind {
             ErrorKind::PowerLoss => Death::PowerLoss,
@@ -261,7 +289,7 @@ impl OrreryNode {
 
     /// Sets the time of the host's clock, in milliseconds since 1970. Called only if the workload needs times.
     pub fn tell_time(&mut self, time: u64) {
-        self.node.tell_time(time);
+        self.node.tell_clocks(time, crate::universe::now_ns() / 1_000_000);
     }
 
     /// Takes an input. Nothing leaves the node before [`Self::ready`].
@@ -271,6 +299,7 @@ impl OrreryNode {
                 if let Some(host) = &mut self.host {
                     host.tick();
                 }
+                self.reconnect()?;
                 node::Input::Tick
             }
             Input::Packet(Packet::Segment(segment)) => {
@@ -278,24 +307,32 @@ impl OrreryNode {
                 return Ok(());
             }
             Input::Packet(Packet::Peer(message)) => node::Input::Peer(message),
+            Input::Packet(Packet::Signal(from, signal)) => {
+                if let Some(is_limited) = signal.tells_of_limited_space() {
+                    self.watch.hears_of_space(from, is_limited);
+                }
+                node::Input::Signal(from, signal)
+            }
             Input::Packet(Packet::Request(request)) => node::Input::Client(request),
             Input::Packet(Packet::Reply(reply)) => unreachable!("{reply:?} was sent to a node"),
         };
         if !self.running.is_empty() {
             engine::probe!("a node took an input while a statement ran");
         }
-        self.take(input).map_err(|error| death(check_space(error, self.survives_full_disk)))
+        self.take(input).map_err(death)
     }
 
     /// Persists what must be durable before the node may send, and fills `output`. Returns whether there is more, so
     /// that it must be called again.
     pub fn ready(&mut self, output: &mut Output) -> Result<bool, Death> {
         let turn = self.follow_orders().and_then(|()| self.node.ready(&mut self.ready));
-        let mut more = turn.map_err(|error| death(check_space(error, self.survives_full_disk)))?;
+        let mut more = turn.map_err(death)?;
         self.watch.turned(&mut self.node, &self.ready);
         self.ready.replies.retain(|reply| reply.client != self.node.own_client());
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
+        let (id, signals) = (self.node.id(), self.ready.signals.drain(..));
+        output.packets.extend(signals.map(|(to, signal)| (Address::Node(to), Packet::Signal(id, signal))));
         let messages = self.ready.messages.drain(..);
         output.packets.extend(messages.map(|message| (Address::Node(message.to()), Packet::Peer(message))));
         if let Some(host) = &mut self.host {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use engine::node::Signal;
 use engine::node::protocol::{Message, Reply, Request};
 use engine::raft;
 use scenarios::MessageKind;
@@ -15,6 +16,8 @@ use crate::run::digest;
 pub enum Packet {
     /// From one node to another.
     Peer(Message),
+    /// From this node to another.
+    Signal(u8, Signal),
     /// From a client to its gateway.
     Request(Request),
     /// From a gateway to a client.
@@ -32,6 +35,7 @@ impl Packet {
             Self::Peer(Message::Version { .. }) => MessageKind::Version,
             Self::Peer(Message::Readers { .. }) => MessageKind::Readers,
             Self::Peer(Message::Snapshot(_)) => MessageKind::Snapshot,
+            Self::Signal(..) => MessageKind::Signal,
             Self::Request(_) => MessageKind::Request,
             Self::Segment(segment) if segment.is_from_client() => MessageKind::Request,
             Self::Reply(_) | Self::Segment(_) => MessageKind::Reply,
@@ -70,6 +74,7 @@ impl Packet {
             Self::Peer(Message::Version { version, .. }) => u64::from(*version),
             Self::Peer(Message::Readers { report, .. }) => report.applied << 32 ^ report.oldest,
             Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
+            Self::Signal(_, signal) => digest::fingerprint(signal),
             Self::Request(request) => digest::fingerprint(request),
             Self::Reply(reply) => digest::fingerprint(&**reply),
             Self::Segment(segment) => digest::fingerprint(segment),
@@ -115,6 +120,7 @@ impl Packet {
                 format!("my readers need position {}{vacuum}", report.oldest)
             }
             Self::Peer(Message::Snapshot(message)) => message.to_string(),
+            Self::Signal(_, signal) => signal.to_string(),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),
             Self::Segment(segment) => segment.to_string(),
@@ -124,16 +130,5 @@ impl Packet {
     /// The message of Raft that the packet is, if it is one.
     pub fn envelope(&self) -> Option<&raft::Envelope> {
         if let Self::Peer(Message::Raft(envelope)) = self { Some(envelope) } else { None }
-    }
-
-    /// The bytes of a packet between two nodes.
-    pub fn encode(&self) -> Vec<u8> {
-        let Self::Peer(message) = self else { unreachable!("{self:?} is sent between nodes") };
-        message.encode().expect("a message encodes")
-    }
-
-    /// `None` if the receiver drops these bytes.
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
-        Message::decode(bytes).ok().map(Self::Peer)
     }
 }

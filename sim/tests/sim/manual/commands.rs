@@ -60,7 +60,12 @@ impl Step {
             quoted: quoted.map(String::from),
         };
         match words.as_slice() {
-            ["cargo", "run", "-p", "sim", "--", arguments @ ..] => Step::Sim(call(arguments)),
+            ["cargo", "run", "-p", "sim", "--", arguments @ ..]
+            | ["cargo", "run", "--profile", "edit", "--bin", "sim", "--", arguments @ ..] => Step::Sim(call(arguments)),
+            // The small program has the same commands for its one system.
+            ["cargo", "run", "--profile", "edit", "--bin", "sim-nodes", "--", arguments @ ..] => {
+                Step::Sim(call(&[arguments, &["--system", "nodes"]].concat()))
+            }
             ["cargo", "run", "-p", "cli", "--", "serve", arguments @ ..] => Step::Serve(call(arguments)),
             ["psql", arguments @ ..] => Step::Psql(call(arguments)),
             ["cargo", "test"] => Step::Test,
@@ -233,8 +238,7 @@ fn the_tutorial_finds_its_bug() {
             Step::Restore { file } => assert_eq!(edited.take(), Some(file), "the tutorial restores another file"),
             Step::Sim(call) => {
                 let mut command = Command::new(&sim);
-                // The tutorial quotes `cargo run --release`, which the simulator prints only from a folder `release`.
-                command.arg0("target/release/sim").current_dir(&directory).env_remove("PLANT");
+                command.current_dir(&directory).env_remove("PLANT");
                 if edited.is_some() {
                     command.env("PLANT", TUTORIAL_BUG);
                     runs_with_bug += 1;

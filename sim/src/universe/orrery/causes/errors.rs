@@ -5,12 +5,12 @@
 //! | 40001 | a conflict in the log; a change after the snapshot to what the transaction has written, read or locked; lost locks |
 //! | 40P01 | a deadlock that the lock table has found for this statement |
 //! | 40000 | an entry that has aborted the transaction, because its outcome was in doubt or its parts have stopped |
-//! | 40003 | the expiry of the transaction's number, or a later transaction of its client |
+//! | 40003 | the expiry of the transaction's number, or a later transaction of its client; a disk that is too full to follow the log |
 //! | 55P03 | a holder of a lock that the statement wanted at once; a wait as long as `lock_timeout` |
 //! | 57014 | a cancellation of this statement; as much time as `statement_timeout`; the session's limit of steps |
 //! | 72000 | a watermark above the snapshot |
 //! | 25P01 | no successful BEGIN in this session |
-//! | 53100, 58030 | a lack of space, or an error of the disk, while the statement ran |
+//! | 53100, 58030 | a lack of space here or by the signal of a peer, or an error of the disk, while the statement ran |
 //! | 53200 | the session's limit of memory |
 
 use engine::mvcc::{Txn, Version, space};
@@ -50,7 +50,9 @@ impl Case<'_> {
                 (self.was_aborted(Fate::Resolved), "false-abort", "no entry has aborted its transaction")
             }
             SqlState::STATEMENT_COMPLETION_UNKNOWN => (
-                self.cluster.history.has_forgotten((self.client, self.transaction.number)),
+                // A follower that is too full to follow the log cannot learn an outcome.
+                self.cluster.history.has_forgotten((self.client, self.transaction.number))
+                    || self.node.is_disk_full() && self.gateway.lacked_space(self.statement),
                 "false-expiry",
                 "the cluster still has to know the outcome of its transaction",
             ),

@@ -3,7 +3,7 @@
 //! Each fact is kept with the request, the transaction or the session that it can explain, and goes away with that. So a
 //! cancellation excuses one statement, and the loss of a leader excuses only the transactions that were open then.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use engine::disk::Disk as _;
@@ -28,8 +28,12 @@ pub struct Gateway {
     pub ticks: u64,
     /// Counts inputs and ends of turns.
     steps: u64,
-    /// The last step at which the space on the disk was limited.
+    /// The last step at which the node could take a disk for full.
     limited_at: u64,
+    /// The last tick at which the space on its own disk was limited.
+    limited_tick: Option<u64>,
+    /// The peers whose last signal has told of limited space.
+    pub limited_peers: BTreeSet<u8>,
     /// The last step at which the locks of all sessions were lost.
     lost_locks_at: u64,
     /// The last entry with a new watermark that was compared with the readers.
@@ -114,6 +118,8 @@ impl Gateway {
             ticks: 0,
             steps: 0,
             limited_at: 0,
+            limited_tick: None,
+            limited_peers: BTreeSet::new(),
             lost_locks_at: 0,
             collected_at: 0,
             sessions: BTreeMap::new(),
@@ -124,6 +130,11 @@ impl Gateway {
         self.ticks += ticks;
         self.steps += 1;
         if matches!(self.disk.free_space(), Ok(Some(_))) {
+            self.limited_tick = Some(self.ticks);
+        }
+        // A follower counts as stranded for three election timeouts after it has dropped entries. `resend_ticks` is one timeout.
+        let lingers = self.limited_tick.is_some_and(|tick| self.ticks - tick <= 3 * self.options.resend_ticks + 1);
+        if lingers || !self.limited_peers.is_empty() {
             self.limited_at = self.steps;
         }
     }

@@ -130,6 +130,13 @@ impl Watch {
         self.note(result);
     }
 
+    /// The node is about to take a signal about the disk of a peer.
+    pub fn hears_of_space(&self, peer: u8, is_limited: bool) {
+        let mut causes = self.causes.borrow_mut();
+        let peers = &mut causes.process(self.life).1.gateway.limited_peers;
+        _ = if is_limited { peers.insert(peer) } else { peers.remove(&peer) };
+    }
+
     /// The node has ended a turn.
     pub fn turned(&mut self, node: &mut Node, ready: &Ready) {
         node.take_events(&mut self.events);

@@ -77,11 +77,7 @@ impl Cluster {
             };
             let (disk, seed) = (AnyDisk::local(MemDisk::new()), scene.below(1 << 30) as u64);
             node::format(&disk).expect(HEALTHY);
-            let mut node = Node::open(config, disk, seed, &mut |_, _| Ok(AnyStorage::in_memory())).expect(HEALTHY);
-            if scene.one_in(2) {
-                node.economize_reads();
-            }
-            node
+            Node::open(config, disk, seed, &mut |_, _| Ok(AnyStorage::in_memory())).expect(HEALTHY)
         };
         let (hold, events, ticks, under_way, held, applied, ready) = Default::default();
         Self { nodes: (1..=size).map(open).collect(), hold, events, ticks, under_way, held, applied, ready }
