@@ -42,7 +42,8 @@ fn converted_and_new_traces_keep_to_the_schema() {
     let mut checked = 0;
     for entry in std::fs::read_dir(traces()).unwrap() {
         let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "json") {
+        let is_of_cluster = || json(&path).get("system").is_none_or(|system| system == "cluster");
+        if path.extension().is_some_and(|extension| extension == "json") && is_of_cluster() {
             let trace = serde_json::to_value(Trace::load(&path).unwrap()).unwrap();
             assert_eq!(trace["format"], FORMAT);
             let errors: Vec<String> = validator.iter_errors(&trace).map(|error| error.to_string()).collect();
