@@ -421,7 +421,7 @@ mod tests {
             fs::create_dir_all(place.path().join(name).parent().unwrap()).unwrap();
             fs::write(place.path().join(name), content).unwrap();
         }
-        let error = open(place.path()).err().expect("it is refused").to_string();
+        let error = open(place.path()).expect_err("it is refused").to_string();
         let message = error.replace(place.path().to_str().unwrap(), "DIR");
         assert!(files.iter().all(|(name, content)| fs::read_to_string(place.path().join(name)).unwrap() == *content));
         message

@@ -15,18 +15,13 @@ use super::{Universe, tasks};
 use crate::hardware::network::{Address, Delivery, Sent};
 
 /// The newest packet to a client. It replaces one that the client has not taken yet, as if the network had lost that.
+#[derive(Default)]
 pub struct Mailbox {
     /// Several can arrive at the same moment, before the client looks.
     packets: VecDeque<Packet>,
     signal: Rc<Signal>,
     /// The node to which the client has last sent something.
     pub(super) gateway: Option<u8>,
-}
-
-impl Default for Mailbox {
-    fn default() -> Self {
-        Self { packets: VecDeque::new(), signal: Rc::default(), gateway: None }
-    }
 }
 
 impl Universe {

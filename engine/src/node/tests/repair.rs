@@ -33,7 +33,7 @@ pub(super) fn execute(cluster: &mut Cluster, node: NodeId, statements: &[&str]) 
         if cluster.replies.last().unwrap().request == 1 {
             // The leader has asked only a peer that cannot confirm the read. Its next heartbeat asks all.
             let leader = cluster.node(node).unwrap().raft().leader().unwrap();
-            (0..crate::raft::Options::default().heartbeat_ticks).for_each(|_| cluster.tick(leader));
+            (0..raft::Options::default().heartbeat_ticks).for_each(|_| cluster.tick(leader));
         }
         let reply = cluster.replies.last().unwrap();
         assert!(reply.client == client && matches!(reply.body, ReplyBody::Executed { .. }), "{sql}: {:?}", reply.body);

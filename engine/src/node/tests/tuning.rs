@@ -50,7 +50,7 @@ fn nodes_that_build_at_once_keep_the_limit() {
                 .cluster
                 .node_mut(id)
                 .unwrap()
-                .reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (limit, 5))
+                .reconfigure(|tuning| (tuning.automatic_indexes, tuning.advisor_ticks) = (limit, 5));
         });
         assert_eq!(indexes(group), built);
     }

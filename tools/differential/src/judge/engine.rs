@@ -12,7 +12,7 @@ use engine::sql::functions::Registry;
 use engine::sql::inputs::Inputs;
 use engine::sql::types::Value;
 use engine::sql::{Environment, Failure, Options, Output, Prepared, SessionState, Statement, Step, Variables, parse};
-use engine::storage::Memory;
+use engine::storage::AnyStorage;
 use engine_base::latch::Latch;
 use engine_base::workers::Threads;
 
@@ -70,7 +70,7 @@ impl Engine {
         inputs.caches.results.resize(RESULT_CACHE_BYTES);
         let caching = Variables::default().with_inputs(Arc::new(inputs));
         Ok(Self {
-            store: Latch::new(Store::new(engine::storage::AnyStorage::in_memory())?),
+            store: Latch::new(Store::new(AnyStorage::in_memory())?),
             functions: Registry::default(),
             number: 0,
             state,

@@ -320,7 +320,7 @@ impl Rules {
         let is_retried = self.retried.contains(&(*client, asked.transaction));
         let is_unclear = committed.is_some() && (is_retried || position.is_none());
         // With locks, BEGIN asks for no position: the first query takes the snapshot.
-        let is_deferred = matches!(output, Output::Begin { .. }) && position.is_none();
+        let is_deferred = matches!(output, Output::Begin) && position.is_none();
         if matches!(output, Output::Commit) || is_unclear || is_deferred {
             return None;
         }
