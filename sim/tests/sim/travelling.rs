@@ -128,7 +128,7 @@ fn why_finds_the_moment_at_which_a_race_is_decided() {
     // The failure is certain before its commit, but not before both clients have begun.
     let certain_us = odds["certain"]["at_ns"].as_u64().unwrap() / 1_000;
     let found_us = outcome["time_us"].as_u64().unwrap();
-    assert!((found_us - 150_000..found_us).contains(&certain_us), "{odds}");
+    assert!((found_us.saturating_sub(150_000)..found_us).contains(&certain_us), "{odds}");
     assert_has(&folder.sim("why a.min.json", 0), &["100 % │", "the failure is certain from"]);
     folder.sim("report a.min.json --out a.html", 1);
     assert_has(&folder.read("a.html"), &["\"odds\":{\"branches\":16"]);
