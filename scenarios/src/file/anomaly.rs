@@ -133,17 +133,22 @@ impl<'a> History<'a> {
             }
             let (theirs, that) = (commit.rows(), other.id);
             let common: Vec<_> = own.iter().flat_map(|own| own.rows()).filter(|row| theirs.contains(row)).collect();
-            let reads_common =
-                |(_, query): &(_, _)| self.replica.scratch(index - 1, attempt.invoke).reads_any(query, &common);
+            let was_read = |row: &&Vec<u8>| {
+                let row = std::slice::from_ref(*row);
+                missed.iter().any(|(_, query)| self.replica.scratch(index - 1, attempt.invoke).reads_any(query, row))
+            };
+            // Only the rows that it has read count: a transfer may lose an update of the payer, and add to the payee.
+            let stale: Vec<_> = common.iter().filter(was_read).cloned().collect();
             // After the other one's own write, a query with EXISTS no longer changes its answer. So its reads count too.
             let is_missed = |own: &Logged| {
                 let reads_own = |query| self.replica.scratch(index - 1, other.invoke).reads_any(&query, &own.rows());
                 !self.dependent_queries(other, own.entry.index).is_empty()
                     || seen.is_empty() && other.transcript.statements.iter().flat_map(queries_in).any(reads_own)
             };
-            let (name, how) = if missed.iter().any(reads_common) {
+            let (name, how) = if !stale.is_empty() {
                 let how = format!("T{id} read a row before T{that} changed it, and then wrote that row");
-                (if self.builds_on(attempt, index, &common) { "a stale check" } else { "a lost update" }, how)
+                let builds_on = |row| self.builds_on(attempt, index, std::slice::from_ref(row));
+                (if stale.iter().all(builds_on) { "a stale check" } else { "a lost update" }, how)
             } else if own.is_some_and(is_missed) {
                 (
                     "a write skew",
