@@ -221,3 +221,23 @@ fn a_violated_constraint_is_named_in_the_fields_of_its_error() {
         }
     });
 }
+
+#[test]
+fn a_copy_in_the_past_does_not_depend_on_other_objects() {
+    with_client(async |client, _| {
+        let setup =
+            "CREATE TABLE g (i INTEGER, twice INTEGER GENERATED ALWAYS AS (2 * i) STORED); INSERT INTO g VALUES (1);
+            CREATE ROLE guest; GRANT ALL ON g TO guest";
+        client.batch_execute(setup).await.unwrap();
+        let time: String = client.query_one("SELECT now()::text", &[]).await.unwrap().get(0);
+        client
+            .batch_execute("ALTER TABLE t ADD COLUMN later TEXT; CREATE INDEX ON g (i); INSERT INTO g VALUES (2)")
+            .await
+            .unwrap();
+        client.batch_execute("SET ROLE guest").await.unwrap();
+        client.batch_execute(&format!("BEGIN READ ONLY AS OF SYSTEM TIME '{time}'")).await.unwrap();
+        assert_eq!(copy_out(&client, "COPY g TO STDOUT").await, "1\n");
+        let error = copy_in(&client, "COPY g FROM STDIN", "3\n").await.unwrap_err();
+        assert_eq!(error.code(), Some(&SqlState::READ_ONLY_SQL_TRANSACTION));
+    });
+}

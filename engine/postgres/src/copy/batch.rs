@@ -21,12 +21,7 @@ knob! {
     BATCH_VALUES = "postgres.copy_batch", 5_000, at least 1
 }
 
-/// Returns rows if something happens to a table at the end of a statement. The subqueries look the table up once, and not for
-/// each row of the catalog.
-const ACTS_AT_THE_END: &str = "SELECT 1 FROM pg_catalog.pg_trigger
-    WHERE tgrelid = (SELECT $1::regclass) AND NOT tgisinternal
-    UNION ALL SELECT 1 FROM pg_catalog.pg_constraint
-    WHERE conrelid = (SELECT $1::regclass) AND (confrelid = conrelid OR contype = 'u' AND condeferrable AND NOT condeferred)";
+const ACTS_AT_THE_END: &str = r#"SELECT pg_catalog."acts at the end"($1)"#;
 
 pub struct Batch {
     table: String,
@@ -66,7 +61,7 @@ impl Batch {
             statement: Statement::parse(&sql)?,
             params: Vec::new(),
             memory: session.port.reservation(),
-            is_whole: rows::table(&answer).is_some_and(|(_, rows)| !rows.is_empty()),
+            is_whole: rows::table(&answer).is_some_and(|(_, rows)| rows[0][0] == Value::Boolean(true)),
             inserted: 0,
         })
     }

@@ -25,8 +25,7 @@ use batch::Batch;
 pub use statement::Copy;
 use statement::{Options, joined, name_of};
 
-const GENERATED: &str =
-    "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = (SELECT $1::regclass) AND attgenerated = 's'";
+const GENERATED: &str = r#"SELECT * FROM pg_catalog.unnest(pg_catalog."generated columns"($1))"#;
 
 impl Conversation<'_> {
     /// `last` says that the client waits for the result before it sends more.

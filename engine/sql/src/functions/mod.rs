@@ -14,6 +14,7 @@ mod array;
 mod bytes;
 pub(crate) mod checked;
 mod collected;
+mod copy;
 mod decimal;
 mod effects;
 pub(crate) mod environment;

@@ -51,6 +51,7 @@ static REPLACEABLE: &[&[Scalar]] = &[
     super::routine::built_in::FUNCTIONS,
     advisory::FUNCTIONS,
     marks::FUNCTIONS,
+    super::copy::FUNCTIONS,
     search::FUNCTIONS,
     network::FUNCTIONS,
     extensions::citext::FUNCTIONS,
