@@ -234,6 +234,7 @@ pub(crate) fn start_dry(
     let seed = real::runtime().random()?;
     let settings = Settings::default();
     let config = crate::host::config(&place.read()?, &settings, plugins);
+    let config = node::Config { outlasts_full_disk: false, history: None, ..config };
     let node = crate::host::start(config, &settings, place.disk, seed, &mut ())?;
     Ok((node, lock))
 }

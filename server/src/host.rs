@@ -219,6 +219,7 @@ impl<O: Observer> Host<O> {
     async fn turn(&mut self, start_job: impl Fn(Job)) -> Result<bool, Error> {
         self.follow_handover();
         let sync_start = self.runtime.now();
+        self.node.hold_chores(self.observer.holds_chores());
         let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
         self.observer.wait_for_disk().await;
         if self.ready.persisted.is_some() {
@@ -267,7 +268,6 @@ impl<O: Observer> Host<O> {
 
 /// [`Node::ready`] in view of an observer.
 fn sync(node: &mut Node, ready: &mut Ready, observer: &mut impl Observer) -> Result<bool, Error> {
-    node.hold_chores(observer.holds_chores());
     observer.before_sync(node);
     let has_work = node.ready(ready)?;
     observer.after_sync(node, ready);
@@ -291,6 +291,8 @@ pub(crate) fn start(
         Node::open(config, disk, seed, &mut |disk, freshness| settings.open_store(disk, freshness, &plugins))?;
     settings.check_store(node.machine().store().storage())?;
     observer.opened(&node);
+    // The store may resume a long collection of garbage, and clients must not wait for that.
+    node.hold_chores(true);
     // Nobody else can vote, so the node leads at once, or as soon as it has installed a snapshot that it had begun with.
     while is_alone(&node) {
         while sync(&mut node, &mut Ready::default(), observer)? {}

@@ -42,6 +42,8 @@ pub struct Config {
     /// Where statements continue when they exceed `work_mem`. They become [jobs](super::Job) for that, which the host must run
     /// with these files.
     pub temporary_files: Option<TemporaryFiles>,
+    /// Whether the node reserves space, and keeps changes in memory while its disk is full. A dry run needs neither.
+    pub outlasts_full_disk: bool,
     /// The values that can change later.
     pub tuning: Tuning,
 }
@@ -94,6 +96,7 @@ impl Config {
             server_settings: None,
             shared_statements: None,
             temporary_files: None,
+            outlasts_full_disk: true,
             tuning: Tuning::default(),
         }
     }

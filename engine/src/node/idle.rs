@@ -31,9 +31,8 @@ impl Node {
         }
     }
 
-    /// For a simulator: stops the store's work in the background between two of its steps, so that commits and faults come
-    /// between them, as they do in a large store.
-    #[doc(hidden)]
+    /// Stops the store's work in the background between two of its steps. A host does that while it starts, and a simulator so that
+    /// commits and faults come between the steps, as they do in a large store.
     pub fn hold_chores(&mut self, are_held: bool) {
         self.are_chores_held = are_held;
     }

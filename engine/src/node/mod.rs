@@ -281,7 +281,8 @@ impl Node {
     /// # Errors
     /// If the disk fails, or if the log is lost and the peers are no quorum without this node.
     pub fn open(config: Config, disk: AnyDisk, seed: u64, open_store: OpenStore<'_>) -> Result<Self, Error> {
-        let disk = if disk.can_fall_behind() { disk } else { AnyDisk::new(DeferringDisk::with_reserve(disk)?) };
+        let needs_reserve = config.outlasts_full_disk && !disk.can_fall_behind();
+        let disk = if needs_reserve { AnyDisk::new(DeferringDisk::with_reserve(disk)?) } else { disk };
         let Parts { log, recovered, machine, repair } = repair::open(&config, &disk, seed, open_store)?;
         let raft = Raft::new(config.id, config.peers.clone(), config.raft.clone(), seed, recovered);
         tracing::info!(
