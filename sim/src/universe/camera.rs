@@ -31,7 +31,7 @@ pub struct Camera {
 }
 
 impl Camera {
-    pub fn new(nodes: u8) -> Self {
+    pub fn new(nodes: u8, has_locks: bool) -> Self {
         // Nodes are numbered from 1.
         let places = usize::from(nodes) + 1;
         Self {
@@ -43,7 +43,7 @@ impl Camera {
             logs: vec![[0; 4]; places],
             roles: vec![("", 0); places],
             probes: BTreeMap::new(),
-            witness: without_step_checks(|| OrreryWitness::new(nodes)),
+            witness: without_step_checks(|| OrreryWitness::new(nodes, has_locks)),
         }
     }
 

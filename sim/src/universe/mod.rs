@@ -228,7 +228,7 @@ impl Universe {
             timed: scenario.needs_time(),
             stamps: RefCell::default(),
             eras: RefCell::default(),
-            camera: RefCell::new(filmed.then(|| Camera::new(scenario.nodes))),
+            camera: RefCell::new(filmed.then(|| Camera::new(scenario.nodes, scenario.engine.locks))),
             faults: RefCell::default(),
             scenario,
         });

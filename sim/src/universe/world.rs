@@ -98,6 +98,7 @@ impl World for Universe {
             engine::probe!("the clock of a leader jumped");
         }
         slot.clock.set(slot.clock.get().jumped(by_us));
+        self.system.note_clock_jump();
         // The next tick may be due at another time now.
         slot.clock_signal.notify();
     }

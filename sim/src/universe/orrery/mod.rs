@@ -167,6 +167,11 @@ impl Orrery {
         self.causes.borrow().waits()
     }
 
+    /// From now on, nodes may refuse reads as of a time.
+    pub fn note_clock_jump(&self) {
+        self.causes.borrow_mut().note_clock_jump();
+    }
+
     /// All clients end their connections to all nodes, including those that they have lost.
     pub async fn disconnect(universe: Rc<Universe>) {
         for mut client in SimClient::all_again(&universe) {

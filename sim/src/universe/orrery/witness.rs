@@ -70,12 +70,12 @@ fn film(Mistake { text, place }: Mistake) -> What {
 }
 
 impl OrreryWitness {
-    pub fn new(nodes: u8) -> Self {
+    pub fn new(nodes: u8, has_locks: bool) -> Self {
         let places = usize::from(nodes) + 1;
         Self {
             ledger: Ledger::default(),
             committed: Committed::default(),
-            audit: Audit::new(nodes),
+            audit: Audit::new(nodes, has_locks),
             knows_data: true,
             unsafe_since_start: vec![false; places],
             promised_too_much: vec![false; places],

@@ -278,9 +278,9 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub fn new(nodes: u8) -> Self {
+    pub fn new(nodes: u8, has_locks: bool) -> Self {
         Self {
-            rules: Rules::new(nodes),
+            rules: Rules::new(nodes, has_locks),
             elections: Elections::new(nodes),
             promises: Promises::default(),
             appends: Appends::default(),

@@ -56,15 +56,17 @@ pub struct Rules {
     /// By client and number: the transactions that were tried again.
     retried: BTreeSet<(u64, u64)>,
     quorum: usize,
+    has_locks: bool,
 }
 
 impl Rules {
-    pub fn new(nodes: u8) -> Self {
+    pub fn new(nodes: u8, has_locks: bool) -> Self {
         Self {
             members: (0..=nodes).map(|_| Member::default()).collect(),
             candidates: BTreeMap::new(),
             retried: BTreeSet::new(),
             quorum: usize::from(nodes) / 2 + 1,
+            has_locks,
         }
     }
 
@@ -320,7 +322,7 @@ impl Rules {
         let is_retried = self.retried.contains(&(*client, asked.transaction));
         let is_unclear = committed.is_some() && (is_retried || position.is_none());
         // With locks, BEGIN asks for no position: the first query takes the snapshot.
-        let is_deferred = matches!(output, Output::Begin) && position.is_none();
+        let is_deferred = self.has_locks && matches!(output, Output::Begin) && position.is_none();
         if matches!(output, Output::Commit) || is_unclear || is_deferred {
             return None;
         }
@@ -361,7 +363,7 @@ mod tests {
 
     /// A cluster of five nodes, in which n1 leads term 3.
     fn cluster() -> Rules {
-        let mut rules = Rules::new(5);
+        let mut rules = Rules::new(5, false);
         for id in 1..=5 {
             rules.stores(id, &entries(1, &[1, 1]));
             assert_eq!(rules.commits(id, 3, id == 1, 0), None);

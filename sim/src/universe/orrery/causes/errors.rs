@@ -6,6 +6,7 @@
 //! | 40P01 | a deadlock that the lock table has found for this statement |
 //! | 40000 | an entry that has aborted the transaction, because its outcome was in doubt or its parts have stopped |
 //! | 40003 | the expiry of the transaction's number, or a later transaction of its client; a disk that is too full to follow the log |
+//! | 55000, for a read as of a time | a clock that is off, drifts or has jumped |
 //! | 55P03 | a holder of a lock that the statement wanted at once; a wait as long as `lock_timeout` |
 //! | 57014 | a cancellation of this statement; as much time as `statement_timeout`; the session's limit of steps |
 //! | 72000 | a watermark above the snapshot |
@@ -76,6 +77,9 @@ impl Case<'_> {
                 "lost-transaction",
                 "its transaction has begun in this session, and has not ended",
             ),
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if error.message.starts_with("cannot read as of this time") => {
+                (self.cluster.has_wrong_clock, "false-wrong-clock", "all clocks have been right")
+            }
             SqlState::DISK_FULL => {
                 (self.gateway.lacked_space(self.statement), "false-full-disk", "the disk has had space all the time")
             }

@@ -58,6 +58,7 @@ struct Cluster {
     parsed: Arc<ParsedStatements>,
     history: History,
     locks: LockRecord,
+    has_wrong_clock: bool,
 }
 
 struct Process {
@@ -87,10 +88,17 @@ impl Causes {
             .without(&scenario.joiners());
         history.has_other_limits =
             scenario.engine.upkeep.is_some_and(|it| it.history_ms.or(it.history_bytes).is_some());
+        // Stored directories bring the time of the machine that wrote them.
+        let has_wrong_clock = scenario.starts_with_files()
+            || scenario.clocks.iter().any(|clock| clock.skew_us != 0 || clock.drift_ppm != 0);
         Self {
-            cluster: Cluster { scenario, parsed, history, locks: LockRecord::default() },
+            cluster: Cluster { scenario, parsed, history, locks: LockRecord::default(), has_wrong_clock },
             processes: BTreeMap::new(),
         }
+    }
+
+    pub fn note_clock_jump(&mut self) {
+        self.cluster.has_wrong_clock = true;
     }
 }
 
