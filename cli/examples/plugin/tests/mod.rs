@@ -2,6 +2,7 @@
 
 mod crashes;
 mod embedded;
+mod manual;
 mod servers;
 
 use std::path::Path;
