@@ -1,7 +1,6 @@
 //! Compiles the Rust examples of the database's manual, which stand here letter by letter.
 
 #![expect(dead_code, unused_variables, clippy::print_stdout, reason = "the examples are compiled, and not run")]
-#![expect(clippy::field_reassign_with_default, clippy::items_after_statements, reason = "as the manual has them")]
 
 use engine::database::DatabaseOptions;
 use engine::plugin::{Plugin, Registrar, StartError};
@@ -63,7 +62,6 @@ fn plugins() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "reads the manual")]
 fn each_example_of_the_manual_is_compiled() {
     let compiled = include_str!("manual.rs").replace("\n    ", "\n");
     let mut examples = 0;
