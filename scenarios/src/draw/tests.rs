@@ -26,7 +26,7 @@ fn what_is_drawn_is_valid() {
             assert_eq!(scenario.validate(), Ok(()), "seed {seed}, faults {faults}");
         }
     }
-    for nodes in 1..=15 {
+    for nodes in [1, 15, 3].into_iter().chain(2..15).take(effort::scaled(60)) {
         for clients in [1, 2, 40, 200] {
             for ops in [0, 1, 1_000, effort::scaled(100_000).min(100_000)] {
                 let overrides =

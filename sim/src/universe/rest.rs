@@ -170,8 +170,8 @@ mod tests {
     /// The clients are stopped early, so most of them have a statement without an answer.
     #[test]
     fn a_cluster_comes_to_rest_after_its_clients_were_stopped() {
-        let mut rested = 0;
-        for seed in 0..8 {
+        let (seeds, mut rested) = (effort::scaled(40), 0);
+        for seed in 0..seeds {
             // In the other mode, a cluster may stop for good.
             let overrides = Overrides { ops: Some(60), mode: Some(Mode::Recoverable), ..Overrides::default() };
             let mut scenario = Scenario::draw(seed, &overrides);
@@ -187,6 +187,6 @@ mod tests {
             assert!(gauges.is_some_and(|(_, compared)| *compared > 0), "seed {seed}: {:?}", report.checks);
             assert!(report.pace.percent().is_some());
         }
-        assert!(rested >= 6, "only {rested} clusters came to rest");
+        assert!(rested >= seeds * 3 / 4, "only {rested} clusters came to rest");
     }
 }

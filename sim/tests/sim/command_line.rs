@@ -39,7 +39,19 @@ fn write(name: &str, content: impl AsRef<[u8]>) -> String {
 
 /// Plays a small universe that passes, and returns its trace.
 fn saved_trace(name: &str) -> String {
-    let output = sim(&["--system", "cluster", "--seed", "3", "--ops", "20", "--faults", "none", "--trace", name]);
+    let output = sim(&[
+        "--system",
+        "cluster",
+        "--seed",
+        "3",
+        "--ops",
+        "20",
+        "--duration=1s",
+        "--faults",
+        "none",
+        "--trace",
+        name,
+    ]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
     std::fs::read_to_string(directory().join(name)).unwrap()
 }
@@ -59,9 +71,10 @@ fn a_run_tells_what_was_drawn_happened_and_checked() {
 
 #[test]
 fn json_is_json() {
-    for arguments in
-        [&["--system=cluster", "--seed=3", "--json"][..], &["sweep", "--system=cluster", "--seeds=3..5", "--json"]]
-    {
+    for arguments in [
+        &["--system=cluster", "--seed=3", "--duration=1s", "--ops=20", "--json"][..],
+        &["sweep", "--system=cluster", "--seeds=3..5", "--duration=1s", "--ops=20", "--json"],
+    ] {
         let output = sim(arguments);
         let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert!(json["counts"]["ok"].as_u64().unwrap() > 0, "{json}");
@@ -162,14 +175,16 @@ fn a_broken_filter_is_refused() {
 
 #[test]
 fn logs_have_the_time_and_the_node() {
-    let output = sim(&["--system", "cluster", "--seed", "3", "--ops", "5", "-v"]);
+    let output = sim(&["--system", "cluster", "--seed", "3", "--ops", "5", "--duration=1s", "-v"]);
     let log = text(&output.stderr);
     assert!(log.contains("0.000000s  INFO node{id=1 life=1}: engine::node: opened"), "{log}");
 }
 
 #[test]
 fn a_detailed_log_has_the_steps_of_the_engine() {
-    let log = text(&sim(&["--system", "cluster", "--seed", "3", "--ops", "5", "--faults", "none", "-vv"]).stderr);
+    let log = text(
+        &sim(&["--system", "cluster", "--seed", "3", "--ops", "5", "--duration=1s", "--faults", "none", "-vv"]).stderr,
+    );
     for words in ["is leader in term 1", "applies entry 2", "CREATE TABLE"] {
         assert!(log.contains(words), "{words}: {log}");
     }

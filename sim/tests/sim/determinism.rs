@@ -8,13 +8,18 @@ use sim::search::guided;
 use sim::sweep::{Options, Shard, Summary, sweep};
 use sim::{play, play_twice};
 
-fn run_sweep(seeds: std::ops::Range<u64>, jobs: usize) -> Summary {
+/// CI's sweeps play long universes twice.
+fn short() -> Overrides {
+    crate::short_cluster(effort::scaled(400))
+}
+
+fn run_sweep(seeds: std::ops::Range<u64>, jobs: usize, overrides: Overrides) -> Summary {
     let options = Options {
         seeds,
         shard: Shard::WHOLE,
         jobs,
         time_limit: None,
-        overrides: Overrides::default(),
+        overrides,
         failures: PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("determinism"),
         corpus: None,
         recheck: 0,
@@ -26,9 +31,9 @@ fn run_sweep(seeds: std::ops::Range<u64>, jobs: usize) -> Summary {
 #[test]
 fn a_seed_has_one_digest_alone_and_in_sweeps() {
     let seeds = 4..4 + effort::scaled(12).max(2);
-    let sweeps = [1, 2, 2].map(|jobs| run_sweep(seeds.clone(), jobs));
+    let sweeps = [1, 2, 2].map(|jobs| run_sweep(seeds.clone(), jobs, short()));
     for seed in seeds {
-        let alone = play(&Scenario::draw(seed, &Overrides::default()));
+        let alone = play(&Scenario::draw(seed, &short()));
         for sweep in &sweeps {
             assert_eq!(sweep.digests[&seed], alone.digest, "seed {seed}");
         }
@@ -39,8 +44,8 @@ fn a_seed_has_one_digest_alone_and_in_sweeps() {
 #[test]
 fn the_bytes_of_a_seed_are_its_universe() {
     for seed in 0..effort::scaled(3) {
-        let (scenario, report) = guided::play(&expand(seed), &Overrides::default());
-        let drawn = Scenario::draw(seed, &Overrides::default());
+        let (scenario, report) = guided::play(&expand(seed), &short());
+        let drawn = Scenario::draw(seed, &short());
         assert_eq!((&scenario, report.digest), (&drawn, play(&drawn).digest));
     }
 }
@@ -49,7 +54,8 @@ fn the_bytes_of_a_seed_are_its_universe() {
 #[test]
 fn every_fault_that_fires_is_listed() {
     let seeds = effort::scaled(80);
-    let faults = run_sweep(100..100 + seeds, 2).counts.faults;
+    let overrides = if seeds < 80 { short() } else { Overrides::default() };
+    let faults = run_sweep(100..100 + seeds, 2, overrides).counts.faults;
     let listed: Vec<&str> = countable().collect();
     for kind in faults.keys() {
         assert!(listed.contains(&kind.as_str()), "{kind} is not listed");
@@ -60,7 +66,7 @@ fn every_fault_that_fires_is_listed() {
 
 #[test]
 fn repeated_runs_are_one() {
-    let scenario = Scenario::draw(5, &Overrides::default());
+    let scenario = Scenario::draw(5, &short());
     let first = play(&scenario);
     for _ in 0..effort::scaled(9) {
         let again = play(&scenario);
@@ -72,7 +78,7 @@ fn repeated_runs_are_one() {
 #[test]
 fn different_universes_have_different_digests() {
     let digest = |scenario: &Scenario| play(scenario).digest;
-    let scenario = Scenario::draw(5, &Overrides::default());
+    let scenario = Scenario::draw(5, &short());
     let mut slower = scenario.clone();
     slower.network.latency.mean_us += 1;
     assert_ne!(digest(&scenario), digest(&slower), "one microsecond of latency");
@@ -83,7 +89,7 @@ fn different_universes_have_different_digests() {
 
 #[test]
 fn playing_twice_agrees_with_playing_once() {
-    let overrides = Overrides { faults: Some(FaultsMode::Full), ..Overrides::default() };
+    let overrides = Overrides { faults: Some(FaultsMode::Full), ..short() };
     let scenario = Scenario::draw(77, &overrides);
     let (once, twice) = (play(&scenario), play_twice(&scenario));
     assert_eq!((once.outcome, once.digest), (twice.outcome, twice.digest));

@@ -7,7 +7,7 @@ use sim::universe::Watch;
 fn draw(seed: u64) -> Scenario {
     Scenario::draw(
         seed,
-        &Overrides { ops: Some(effort::scaled(200).max(40)), duration_us: Some(4_000_000), ..Overrides::default() },
+        &Overrides { duration_us: Some(2_000_000), ..crate::short_cluster(effort::scaled(200).max(20)) },
     )
 }
 

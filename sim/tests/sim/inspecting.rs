@@ -35,7 +35,7 @@ fn refused(place: &Path, arguments: &[&str], words: &[&str]) {
 
 /// Returns a scenario that always fails, because no cluster can recover within a microsecond.
 fn failing() -> Scenario {
-    let overrides = Overrides { nodes: Some(3), clients: Some(2), ops: Some(10), ..Overrides::default() };
+    let overrides = Overrides { clients: Some(2), ..crate::short_cluster(10) };
     let mut scenario = Scenario::draw(3, &overrides);
     scenario.liveness_us = 1;
     scenario.faults.push(Fault { when: When::Time { us: 10_000 }, kind: FaultKind::Wipe { node: 1, down_us: 5_000 } });
@@ -50,7 +50,7 @@ fn save(place: &Path, name: &str, scenario: &Scenario) {
 #[test]
 fn a_trace_is_told_as_a_story() {
     let place = place("show");
-    let overrides = Overrides { nodes: Some(3), clients: Some(2), ops: Some(10), ..Overrides::default() };
+    let overrides = Overrides { clients: Some(2), ..crate::short_cluster(10) };
     save(&place, "trace.json", &Scenario::draw(1, &overrides));
     let (code, text, _) = sim(&place, &["show", "trace.json"]);
     assert_eq!(code, 0);
@@ -86,9 +86,10 @@ fn a_failing_trace_is_made_small_and_fails_alike() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn films_of_one_run_are_equal_and_of_two_differ_where_they_part() {
     let place = place("diff");
-    let overrides = Overrides { nodes: Some(3), clients: Some(2), ops: Some(10), ..Overrides::default() };
+    let overrides = Overrides { clients: Some(2), ..crate::short_cluster(10) };
     let mut scenario = Scenario::draw(1, &overrides);
     save(&place, "a.json", &scenario);
     scenario.clients[0].steps.pop();
@@ -114,6 +115,7 @@ fn films_of_one_run_are_equal_and_of_two_differ_where_they_part() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_report_is_one_file_that_says_what_broke() {
     let place = place("report");
     save(&place, "big.json", &failing());

@@ -29,3 +29,8 @@ mod systems;
 mod trace_formats;
 mod traces;
 mod travelling;
+
+/// For universes of the cluster that take a fraction of a second without optimisation. Each virtual second costs, also an idle one.
+fn short_cluster(ops: usize) -> scenarios::Overrides {
+    scenarios::Overrides { nodes: Some(3), ops: Some(ops), duration_us: Some(1_000_000), ..Default::default() }
+}

@@ -17,7 +17,7 @@ fn scenario(seed: u64, workload: WorkloadKind, faults: FaultsMode) -> Scenario {
 
 #[test]
 fn the_workloads_pass_through_the_protocol() {
-    for (seed, workload) in (30..).zip(WorkloadKind::ALL) {
+    for (seed, workload) in (30..).zip(WorkloadKind::ALL).take(effort::scaled(40)) {
         let scenario = scenario(seed, workload, FaultsMode::Light);
         assert_eq!(scenario.protocol().is_some(), workload != WorkloadKind::Sql);
         let report = sim::play(&scenario);

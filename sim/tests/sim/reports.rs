@@ -97,7 +97,7 @@ fn random_values_clocks_and_sequences_raise_no_alarm() {
         "INSERT INTO notes (n) VALUES (6)",
     ];
     assert_eq!(pass(&calm(&scripts)).remarks.failed_statements, []);
-    for seed in 0..8 {
+    for seed in 0..effort::scaled(20) {
         pass(&scenario(seed, FaultsMode::Full, &scripts));
     }
 }

@@ -43,6 +43,7 @@ fn each_example_fails_and_shrinks_to_its_anomaly() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn each_repaired_example_passes() {
     let seeds = effort::scaled(6);
     for (name, ..) in EXAMPLES {
@@ -64,6 +65,7 @@ fn the_new_example_holds_only_under_serializable() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_trace_needs_no_file_and_blames_no_place_in_the_engine() {
     let folder = Folder::new();
     folder.sim("new", 0);
@@ -90,6 +92,7 @@ fn a_state_that_no_client_reads_breaks_an_invariant() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn an_assertion_names_its_line_its_values_and_a_read_skew() {
     let top = "clients = 4\nfaults = 'none'\nisolation = 'read committed'\nsetup = 'CREATE TABLE t AS SELECT 0 AS n'\n";
     let script = "BEGIN;\nSELECT n AS a FROM t \\gset\nSELECT n AS b FROM t \\gset\n\\assert :a = :b\nCOMMIT;";
@@ -131,6 +134,7 @@ fn a_fault_finds_its_node_and_a_lost_connection_leaves_the_outcome_unknown() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn each_listed_fault_can_be_written_and_happens() {
     let listed = Folder::new().json("faults", 0);
     for action in listed["actions"].as_array().unwrap() {
@@ -236,6 +240,7 @@ fn an_endless_statement_makes_a_run_vacuous() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_large_setup_survives_faults_and_can_be_debugged() {
     let top = "nodes = 3\nops = 30\nisolation = 'serializable'\n\
                setup = \"CREATE TABLE t (id serial PRIMARY KEY, n text); INSERT INTO t (n) SELECT repeat('x', 100) FROM generate_series(1, 2000)\"\n";

@@ -47,6 +47,7 @@ fn walk(folder: &Folder, options: &str, foreign: &str) {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn each_subject_has_each_command() {
     let small = "--nodes 1 --ops 20 --duration 1s --faults pause";
     let subjects = [

@@ -76,7 +76,7 @@ fn a_store_alone_passes() {
 
 #[test]
 fn the_embedded_database_passes() {
-    assert_crashes(&passes_twice::<Embedded>(effort::scaled(100).max(8), short(45)));
+    assert_crashes(&passes_twice::<Embedded>(effort::scaled(100), short(45)));
 }
 
 #[test]
@@ -105,20 +105,22 @@ fn keeps_the_rules<S: System>(overrides: &S::Overrides) {
 
 #[test]
 fn each_system_keeps_the_rules_of_the_trait() {
-    keeps_the_rules::<Cluster>(&scenarios::Overrides::default());
+    keeps_the_rules::<Cluster>(&crate::short_cluster(20));
     keeps_the_rules::<Store>(&short(90));
     keeps_the_rules::<Embedded>(&short(45));
     keeps_the_rules::<Sessions>(&short(4));
     keeps_the_rules::<Nodes>(&short(50));
-    keeps_the_rules::<Servers>(&Overrides::default());
+    keeps_the_rules::<Servers>(&short(10));
 }
 
 fn kept_traces_pass<S: System>() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../traces");
     let readme = std::fs::read_to_string(folder.join("README.md")).unwrap();
-    let files: Vec<_> = std::fs::read_dir(folder.join(S::NAME)).unwrap().map(Result::unwrap).collect();
+    let mut files: Vec<_> = std::fs::read_dir(folder.join(S::NAME)).unwrap().map(Result::unwrap).collect();
     assert!(!files.is_empty());
-    for file in files {
+    // Most small files are short runs. CI replays all of them with an optimised program.
+    files.sort_by_cached_key(|file| (file.metadata().unwrap().len(), file.file_name()));
+    for file in files.iter().take(effort::scaled(files.len())) {
         let name = format!("{}/{}", S::NAME, file.file_name().display());
         Trace::<S>::load(&file.path()).unwrap();
         let replay = Command::new(crate::program::program()).arg("replay").arg(file.path()).output().unwrap();
@@ -175,6 +177,7 @@ fn a_store_that_forgets_is_found() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn commands_learn_the_system_from_the_trace() {
     for system in ["store", "embedded", "sessions"] {
         let trace = format!("{system}.json");
@@ -215,6 +218,7 @@ fn only_sweeps_of_one_system_merge() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_seed_draws_its_system() {
     let swept = sim("sweep --seeds 110..140 --ops 4 --recheck 0 --faults none --json", 0);
     for system in ["store", "embedded", "sessions", "nodes"] {
@@ -241,6 +245,7 @@ fn options_of_the_cluster_are_refused() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn guided_shards_keep_half_of_their_seeds_on_any_number_of_cores() {
     let digests = |options: &str| {
         sim(&format!("sweep --system store --ops 90 --seeds 0..120 --shard 1/2 --out first.results {options}"), 0);

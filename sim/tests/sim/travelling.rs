@@ -60,6 +60,7 @@ fn the_debugger_shows_locks_sessions_the_log_and_files() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_debugger_refuses_what_it_cannot_do() {
     let folder = story();
     for (command, words) in [
@@ -99,6 +100,7 @@ fn the_debugger_serves_a_moment_to_psql() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn whatif_tells_what_a_fault_changes() {
     let folder = story();
     assert_has(&folder.sim("whatif a.json", 0), &["1  at commit 4 of the clients: the leader loses power"]);

@@ -30,6 +30,8 @@ impl Clients {
 
     fn of(size: u8) -> Self {
         let mut cluster = Cluster::new(size);
+        // Unoptimised code takes many seconds to reach the default limit.
+        cluster.gateway.statements.settings.steps /= 20;
         (1..=size).for_each(|id| cluster.start(id));
         cluster.elect();
         let mut clients = Self { cluster, connections: BTreeMap::new(), requests: 0, transactions: 0 };

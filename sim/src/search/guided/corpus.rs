@@ -168,7 +168,11 @@ mod tests {
     use super::*;
 
     fn search() -> Search {
-        Search::new(1, Overrides { ops: Some(20), ..Overrides::default() }, true)
+        Search::new(
+            1,
+            Overrides { nodes: Some(3), ops: Some(20), duration_us: Some(1_000_000), ..Overrides::default() },
+            true,
+        )
     }
 
     /// Returns all champions with their probes and rates. Troubled inputs have an empty name instead of a probe.

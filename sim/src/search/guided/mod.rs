@@ -328,10 +328,11 @@ mod tests {
     #[test]
     fn a_search_repeats_itself_and_learns() {
         let small = Overrides { nodes: Some(3), ops: Some(10), duration_us: Some(1_000_000), ..Overrides::default() };
+        let runs = effort::scaled(30).max(8);
         let search = |guided| {
             let mut search = Search::new(7, small.clone(), guided);
             search.fresh = KNOWN;
-            let digests: Vec<String> = (0..30)
+            let digests: Vec<String> = (0..runs)
                 .map(|_| {
                     let input = search.next_input();
                     search.play(input).report.digest
@@ -341,7 +342,7 @@ mod tests {
         };
         let (digests, (champions, states)) = search(true);
         assert_eq!(search(true).0, digests);
-        assert!(champions >= 5 && states > 20, "{champions} champions, {states} states");
+        assert!(champions >= (runs / 4).min(5) && states > 20, "{champions} champions, {states} states");
         assert_ne!(search(false).0, digests);
     }
 

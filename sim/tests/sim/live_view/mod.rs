@@ -46,7 +46,7 @@ impl Live {
 #[test]
 fn only_the_own_page_is_answered() {
     let folder = Folder::new();
-    let live = Live::start(&folder, "--ops 10 --faults none");
+    let live = Live::start(&folder, "--ops 10 --faults none --nodes 3 --duration 1s");
     let (host, json, undo) = (format!("Host: {}", live.address), "Content-Type: application/json", r#"{"do": "undo"}"#);
     for (line, headers, status) in [
         ("GET /", host.clone(), 200),
@@ -63,6 +63,7 @@ fn only_the_own_page_is_answered() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_wish_leaves_the_past_as_it_was_and_is_part_of_the_trace() {
     const AT_NS: u64 = 2_000_000_000;
     let folder = Folder::new();

@@ -191,6 +191,7 @@ impl Drop for Server {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_readme_s_simulator_prints_what_is_quoted() {
     let directory = directory_with(EXAMPLE);
     let mut compared = 0;

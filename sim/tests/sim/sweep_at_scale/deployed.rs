@@ -104,6 +104,7 @@ fn run_pod(place: &Place, name: &str, index: u64) -> Output {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_kubernetes_jobs_sweep_two_nights_and_a_pull_request() {
     let place = Place::new("kubernetes");
     let shards = job("nightly")["completions"].as_u64().unwrap();
@@ -133,6 +134,7 @@ fn assert_twenty(place: &Place, merge: &Output) {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_kubernetes_jobs_sweep_a_range() {
     let place = Place::new("kubernetes-range");
     install(&place, QUIET, 0);
@@ -207,6 +209,7 @@ fn the_kubernetes_script_tells_the_verdict_of_the_new_sweep() {
 
 /// The mock of `sbatch` runs all tasks immediately. `tools/deploy/test-slurm` tests with a real Slurm.
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_slurm_script_sweeps_two_nights_and_a_pull_request() {
     let place = Place::new("slurm");
     place.write(

@@ -96,8 +96,9 @@ fn script() -> Vec<Step> {
 /// Runs the script once for each operation, with a fault there. Passes the disk, the possible states and the number of
 /// the operation to `examine`.
 fn with_each_fault(fault: Fault, options: BTreeOptions, examine: impl Fn(&FaultyDisk, Possible, u64)) {
-    // With a heap, each batch has many more operations. So only the full effort tries them all.
-    let stride = if options.heap { 7_usize.div_ceil(effort::scaled(7)) } else { 1 };
+    // Only the full effort tries all operations. With a heap, each batch has many more.
+    let sparsest: usize = if options.heap { 19 } else { 3 };
+    let stride = sparsest.div_ceil(effort::scaled(sparsest));
     for at in (0..).step_by(stride) {
         let disk = FaultyDisk::default();
         let mut possible = Possible::new();
