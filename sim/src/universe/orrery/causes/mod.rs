@@ -120,7 +120,9 @@ impl Watch {
     pub fn new(causes: &Rc<RefCell<Causes>>, node: &mut Node, config: &Config, seed: u64, disk: &SimDisk) -> Self {
         let mut events = Vec::new();
         node.take_events(&mut events);
-        let gateway = Gateway::new(config.gateway.clone(), disk.clone());
+        let mut gateway = Gateway::new(config.gateway.clone(), disk.clone());
+        // The node has measured its space while it opened, and the disk may have room again before its first input.
+        gateway.begin_step(0);
         let Causes { cluster, processes } = &mut *causes.borrow_mut();
         cluster.history.begin_after(node.raft().last_index(), cluster.scenario.application().is_some());
         if config.version == engine::node::NEXT_VERSION {
