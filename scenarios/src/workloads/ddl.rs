@@ -223,6 +223,9 @@ impl Definition for Ddl {
                     } else {
                         session.attempt_to(sql, &[], accepted).await?
                     };
+                    if done.is_err() && with.is_none() {
+                        session.forget_snapshot();
+                    }
                     // After a refused change, the transaction can only be rolled back.
                     if undo || done.is_err() {
                         session.forget_writes();

@@ -227,6 +227,9 @@ async fn lock_rows<C: Client>(
                 session.execute("SET LOCAL lock_timeout = 20", &[]).await?;
             }
             let Some(locked) = lock(session, row, guard).await? else {
+                if reads.is_empty() {
+                    session.forget_snapshot();
+                }
                 (reads, stale) = (Vec::new(), None);
                 return Ok(Finish::Rollback);
             };

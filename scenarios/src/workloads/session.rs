@@ -264,6 +264,12 @@ impl<'a, C: Client> Session<'a, C> {
         self.record().operations.retain(|micro| !matches!(micro, Micro::Write { .. }));
     }
 
+    /// For a transaction whose first query was refused. With locks, only that query takes the snapshot, and its error does not tell
+    /// it. BEGIN has told how far its replica was, which may be behind.
+    pub(super) fn forget_snapshot(&mut self) {
+        self.record().snapshot = None;
+    }
+
     /// Counts a check of a rule of the workload, and records a finding if the rule does not hold.
     pub(super) fn compare(&mut self, holds: bool, anomaly: &'static str, what: impl FnOnce() -> String) {
         self.recorder.compared += 1;
