@@ -337,6 +337,7 @@ mod tests {
             register: Some((0, input, output)),
             body: Body::default(),
             transcript: None,
+            privilege: None,
         }
     }
 

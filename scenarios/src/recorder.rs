@@ -56,6 +56,16 @@ pub(crate) struct Attempt {
     pub(crate) body: Body,
     /// The statements, if the operation is a script of a scenario file.
     pub(crate) transcript: Option<Box<Transcript>>,
+    pub(crate) privilege: Option<Privilege>,
+}
+
+/// What became of a privilege in an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Privilege {
+    /// The operation revoked it, and went on to COMMIT.
+    Revoked,
+    /// The operation was refused, although its snapshot has the privilege.
+    Denied,
 }
 
 /// An operation as text.

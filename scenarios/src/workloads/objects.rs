@@ -2,16 +2,19 @@
 //! these depend on.
 //!
 //! The table `objects` lists what exists, and changes in the same transactions. So no schema change may fail except by a
-//! conflict, a listed object must keep its promise, and any other one must be gone.
+//! conflict, a listed object must keep its promise, and any other one must be gone. Privileges are the exception: a
+//! transaction has today's, whatever its snapshot, so it can be refused if another one revokes the privilege meanwhile.
 
+use checkers::OperationRef;
 use checkers::transactions::Level;
 use engine::sql::SqlState;
 
 use super::session::{Ended, Finish, Session, Stop};
 use super::{Definition, Objects, Operation, Tables, key, rows, undeclared};
-use crate::client::Client;
+use crate::client::{Client, Failure};
 use crate::draw::{Choices, DrawnData};
-use crate::judge::{CheckResult, Run};
+use crate::judge::{CheckResult, Run, Verdict};
+use crate::recorder::{Attempt, Privilege};
 use crate::shown::Shown as _;
 
 macro_rules! declaration {
@@ -133,12 +136,14 @@ const KINDS: [Kind; 8] = [
             "GRANT SELECT ON registers TO reader",
             "COMMENT ON TABLE registers IS 'shared'",
         ],
-        alter: &["ALTER ROLE reader LOGIN", "SET LOCAL ROLE reader", "TABLE registers", "SET LOCAL ROLE NONE"],
-        drop: &["REVOKE ALL ON registers FROM reader", "DROP ROLE reader", "COMMENT ON TABLE registers IS NULL"],
+        alter: &["ALTER ROLE reader LOGIN", "SET LOCAL ROLE reader", USES_PRIVILEGE, "SET LOCAL ROLE NONE"],
+        drop: &[REVOKES_PRIVILEGE, "DROP ROLE reader", "COMMENT ON TABLE registers IS NULL"],
         check: "SELECT count(*) WHERE NOT has_table_privilege('reader', 'registers', 'SELECT')",
     },
 ];
 
+const USES_PRIVILEGE: &str = "TABLE registers";
+const REVOKES_PRIVILEGE: &str = "REVOKE ALL ON registers FROM reader";
 const EXISTS: &str = "SELECT kind FROM objects WHERE kind = $1";
 const MISSING: [SqlState; 4] =
     [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_COLUMN, SqlState::UNDEFINED_FUNCTION, SqlState::UNDEFINED_OBJECT];
@@ -242,8 +247,30 @@ impl Definition for Objects {
     }
 
     fn judge(&self, run: &Run<'_>) -> Vec<CheckResult> {
-        vec![run.isolation("isolation", Level::StrongSnapshotIsolation, true), run.rules()]
+        let rules = wrong_refusal(run).unwrap_or_else(|| run.rules());
+        vec![run.isolation("isolation", Level::StrongSnapshotIsolation, true), rules]
     }
+}
+
+/// Finds a refusal that follows no revocation after its snapshot.
+fn wrong_refusal(run: &Run<'_>) -> Option<CheckResult> {
+    let attempts = |privilege| run.recorder.attempts.iter().filter(move |attempt| attempt.privilege == Some(privilege));
+    let is_explained = |denied: &Attempt| {
+        let denied = &denied.transaction;
+        attempts(Privilege::Revoked).any(|Attempt { transaction: revoked, conflict, .. }| {
+            let is_in_time = denied.complete.is_none_or(|complete| revoked.invoke <= complete);
+            !conflict && is_in_time && revoked.commit.is_none_or(|commit| Some(commit) > denied.snapshot)
+        })
+    };
+    let denied = &attempts(Privilege::Denied).find(|denied| !is_explained(denied))?.transaction;
+    let (client, at) = (denied.client, denied.invoke);
+    let evidence = vec![format!("client {client} was refused a privilege that nobody has revoked")];
+    Some(CheckResult {
+        checker: "rules",
+        verdict: Verdict::Fail { anomaly: "wrong-refusal".to_owned(), evidence },
+        comparisons: 1,
+        operations: vec![OperationRef::Call { client, at }],
+    })
 }
 
 async fn change<C: Client>(
@@ -259,11 +286,18 @@ async fn change<C: Client>(
         Some(_) => ("UPDATE objects SET kind = $1 WHERE kind = $1", kind.alter),
     };
     session.change_one(listing, &[key(number)]).await?;
-    for sql in statements {
-        session.execute(sql, &[]).await?;
+    for &sql in statements {
+        let is_denial = |state| sql == USES_PRIVILEGE && state == SqlState::INSUFFICIENT_PRIVILEGE;
+        if let Err(error) = session.attempt_any(sql, &[], is_denial).await? {
+            session.note_privilege(Privilege::Denied);
+            return Err(Stop::Failure(Failure::Failed(error)));
+        }
     }
     if let Some(key) = with {
         rows::put(session, key).await?;
+    }
+    if statements.contains(&REVOKES_PRIVILEGE) {
+        session.note_privilege(Privilege::Revoked);
     }
     Ok(Finish::Commit)
 }

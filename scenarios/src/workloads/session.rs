@@ -3,7 +3,7 @@
 use crate::client::{Client, Executed, Failure, VALUES_PER_CLIENT};
 use crate::file::run::Memory;
 use crate::file::transcript::Transcript;
-use crate::recorder::{Attempt, Fact, Finding, Recorder, Script, Surprise};
+use crate::recorder::{Attempt, Fact, Finding, Privilege, Recorder, Script, Surprise};
 use crate::shown::Shown as _;
 use checkers::history::{Micro, Outcome, Transaction};
 use checkers::linearizability::register::{Op, Ret};
@@ -97,6 +97,7 @@ impl<'a, C: Client> Session<'a, C> {
             register: None,
             body: Body::default(),
             transcript: None,
+            privilege: None,
         });
     }
 
@@ -117,6 +118,10 @@ impl<'a, C: Client> Session<'a, C> {
     /// The statements of the current operation, if it is a script of a scenario file.
     pub(crate) fn transcript(&mut self) -> &mut Option<Box<Transcript>> {
         &mut self.attempt().transcript
+    }
+
+    pub(super) fn note_privilege(&mut self, privilege: Privilege) {
+        self.attempt().privilege = Some(privilege);
     }
 
     /// Counts a check of a rule that holds.
