@@ -58,22 +58,31 @@ impl<O: Copy + Eq> Index<O> {
     pub fn conflicts<'a>(&'a self, lock: &'a Lock) -> impl Iterator<Item = (O, Lock)> + 'a {
         let end = lock.end.as_deref().map_or(Bound::Included(&*lock.key), Bound::Excluded);
         let listed = self.listed.iter().filter(|(_, other)| other.conflicts_with(lock));
-        self.indexed(lock, end).chain(listed.cloned())
+        self.indexed(lock, (Bound::Included(&lock.key), end)).chain(listed.cloned())
     }
 
-    /// The locks on single keys from that of `lock` on whose modes conflict with its mode.
-    pub fn keys_from<'a>(&'a self, lock: &'a Lock) -> impl Iterator<Item = (O, Lock)> + 'a {
-        let is_wanted =
-            |other: &Lock| other.end.is_none() && other.key >= lock.key && other.mode.conflicts_with(lock.mode);
-        self.listed
-            .iter()
-            .filter(move |(_, other)| is_wanted(other))
-            .cloned()
-            .chain(self.indexed(lock, Bound::Unbounded))
+    /// The locks on single keys whose modes conflict with that of `lock`: those from its key upwards, and those downwards.
+    pub fn around<'a>(
+        &'a self,
+        lock: &'a Lock,
+    ) -> (impl Iterator<Item = (O, Lock)> + 'a, impl Iterator<Item = (O, Lock)> + 'a) {
+        let listed = move |is_above: bool| {
+            let is_wanted = move |other: &Lock| {
+                other.end.is_none() && (other.key >= lock.key) == is_above && other.mode.conflicts_with(lock.mode)
+            };
+            self.listed.iter().filter(move |(_, other)| is_wanted(other)).cloned()
+        };
+        let above = self.indexed(lock, (Bound::Included(&lock.key), Bound::Unbounded));
+        let below = self.indexed(lock, (Bound::Unbounded, Bound::Excluded(&lock.key)));
+        (listed(true).chain(above), listed(false).chain(below.rev()))
     }
 
-    fn indexed<'a>(&'a self, lock: &'a Lock, end: Bound<&[u8]>) -> impl Iterator<Item = (O, Lock)> + use<'a, O> {
-        self.keys.range::<[u8], _>((Bound::Included(&*lock.key), end)).flat_map(move |(key, owners)| {
+    fn indexed<'a>(
+        &'a self,
+        lock: &'a Lock,
+        keys: (Bound<&[u8]>, Bound<&[u8]>),
+    ) -> impl DoubleEndedIterator<Item = (O, Lock)> + use<'a, O> {
+        self.keys.range::<[u8], _>(keys).flat_map(move |(key, owners)| {
             let conflicting = owners.iter().filter(|(_, mode)| mode.conflicts_with(lock.mode));
             conflicting.map(|(owner, mode)| (*owner, Lock::new(Key::clone(key), *mode)))
         })

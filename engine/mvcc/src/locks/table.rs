@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Answer, Entry, Index, Lock, Owner, Request, Wanted};
 
 knob! {
-    /// How many further locks an [`Answer::Busy`] names. SKIP LOCKED would otherwise ask for each of those rows in turn.
+    /// How many further locks an [`Answer::Busy`] names on each side. SKIP LOCKED would otherwise ask for each of those rows in turn.
     NEIGHBOURS = "locks.busy_neighbours", 256, at least 0
 }
 
@@ -160,7 +160,9 @@ impl Table {
         if let Some(first) = at_once.first().filter(|_| !busy.is_empty()) {
             probe!("a lock that was wanted at once is in use");
             let most = NEIGHBOURS.get().max(waiter.wanted.known);
-            busy.extend(self.granted.keys_from(first).filter_map(of_others).take(most));
+            // The statement may meet its rows in any order. Each answer doubles what it knows, so it runs only a few times.
+            let (above, below) = self.granted.around(first);
+            busy.extend(above.filter_map(of_others).take(most).chain(below.filter_map(of_others).take(most)));
             return Some(Answer::Busy(busy));
         }
         let is_free = self.holding(owner, &waiter.wanted).next().is_none() && self.ahead(waiter).next().is_none();
