@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::layout::{self, VersionKey, VersionRef};
 use super::reader::Reader;
 use super::stages::Parts;
+use super::vacant::RUN;
 use super::{Cursor, Error, Lent, Scan, Version};
 use engine_storage::{Block, KeyRange, Pair, Storage};
 
@@ -140,6 +141,8 @@ impl<'a, S: Storage> Visible<'a, S> {
 
     /// Moves to the next key that the snapshot sees. Returns the position of its visible version in the block.
     fn advance(&mut self) -> Result<Option<usize>, Error> {
+        // How many keys in a row the snapshot does not see, and the first one that was reported.
+        let (mut unseen, mut first) = (0, None);
         loop {
             let Some(block) = self.block.as_ref().filter(|_| !self.rest.is_empty()) else {
                 if self.load()? {
@@ -155,8 +158,30 @@ impl<'a, S: Storage> Visible<'a, S> {
                 }
             } else if newest.is_some() {
                 return Ok(newest);
+            } else {
+                unseen += 1;
+                if unseen == RUN.get() {
+                    let mut last = Vec::new();
+                    key.user_key_into(&mut last)?;
+                    self.skip_vacant([first.get_or_insert_with(|| last.clone()), &last]);
+                    unseen = 0;
+                }
             }
         }
+    }
+
+    /// Reports the ends of a run of unseen keys, and jumps if the store knows how far the run goes on.
+    #[cold]
+    fn skip_vacant(&mut self, ends: [&[u8]; 2]) {
+        let Some(vacant) = self.reader.with(|store| store.report_vacant(ends, self.reader.at)) else { return };
+        probe!("a scan jumps over deleted keys");
+        let (low, high) = layout::ends(&vacant);
+        if self.reverse {
+            self.high = low;
+        } else {
+            self.low = high;
+        }
+        (self.rest, self.goes_on, self.expected) = (0..0, self.low <= self.high, 0);
     }
 
     /// Finds the visible version of the last key in the block. What is left of the range then begins behind that key.

@@ -36,6 +36,7 @@ mod stages;
 mod store;
 mod txn;
 mod unlocked;
+mod vacant;
 mod view;
 mod writes;
 

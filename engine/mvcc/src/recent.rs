@@ -18,7 +18,7 @@ use engine_storage::{KeyRange, Packed};
 
 knob! {
     /// How many keys are kept, unless a single commit has more.
-    KEPT = "mvcc.recent_keys", 1 << 16, at least 0
+    pub(super) KEPT = "mvcc.recent_keys", 1 << 16, at least 0
 }
 
 /// The keys share one buffer. An allocation for each would be freed long after its use, which costs cache misses.

@@ -37,7 +37,9 @@ use super::layout::{self, APPLIED, SWEPT, VersionKey, VersionRef, WATERMARK, inv
 use super::reader::Reader;
 use super::recent::Recent;
 use super::stages::{Changes, Parts, Stages};
+use super::vacant::VacantRanges;
 use super::{Commit, Conflict, Cursor, Error, PackedKeys, ROWS, Scan, Snapshot, Time, Version};
+use engine_base::latch::Latch;
 use engine_base::{check, disk};
 use engine_storage::{Batch, Entry, KeyRange, Pair, Progress, Storage};
 
@@ -61,6 +63,7 @@ pub struct Store<S: Storage = engine_storage::AnyStorage> {
     time: Time,
     era: Era,
     recent: Recent,
+    vacant: Latch<VacantRanges>,
     spills: Spills,
     stages: Stages,
     /// The last position that may have changed the schema.
@@ -102,6 +105,7 @@ impl<S: Storage> Store<S> {
             time: 0,
             era: Era::default(),
             recent,
+            vacant: Latch::default(),
             spills,
             stages: Stages::default(),
             schema: 0,
@@ -130,7 +134,7 @@ impl<S: Storage> Store<S> {
         self.spills = Spills::find(storage, applied)?;
         // A copy that is not complete comes here after each of its parts.
         self.stages = if applied == 0 { Stages::default() } else { Stages::load(storage)? };
-        self.swept = swept;
+        (self.swept, self.vacant) = (swept, Latch::default());
         self.sweep = (swept < watermark).then(|| Sweep::new(watermark));
         (self.recent, self.number) = (Recent::new(applied), OPENED.fetch_add(1, Ordering::Relaxed));
         (self.applied, self.watermark, self.schema) = (applied, watermark, applied);
@@ -221,6 +225,11 @@ impl<S: Storage> Store<S> {
     /// Reads a range as of a position, in both directions.
     pub fn snapshot_scan(&self, range: KeyRange, at: Version) -> Result<Scan<'_>, Error> {
         Reader::new(self, at).scan(&range)
+    }
+
+    /// See [`VacantRanges::report`].
+    pub(super) fn report_vacant(&self, ends: [&[u8]; 2], at: Version) -> Option<KeyRange> {
+        self.vacant.write().report(ends, at, &self.recent, self.applied)
     }
 
     pub(super) fn check_readable(&self, at: Version) -> Result<(), Error> {

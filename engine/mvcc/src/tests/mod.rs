@@ -7,3 +7,4 @@ mod schedule;
 mod snapshot;
 mod stages;
 mod sweep;
+mod vacant;

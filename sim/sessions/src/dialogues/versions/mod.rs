@@ -29,11 +29,12 @@ use sim_harness::swarm::Swarm;
 
 const TURNS_PER_STEP: usize = 100;
 
-const KNOBS: [(&str, &[usize]); 12] = [
+const KNOBS: [(&str, &[usize]); 13] = [
     ("mvcc.recent_keys", &[0, 2, 3, 4, 6, 12, 1_000]),
     ("mvcc.sweep_batch", &[1, 3, 1_000]),
     ("mvcc.sweep_step", &[16, 17, 19, 1_000]),
     ("mvcc.gap_misses", &[1, 1, 2]),
+    ("mvcc.vacant_run", &[1, 1, 2, 64]),
     ("mvcc.long_scan", &[0, 3, 128]),
     ("mvcc.write_buffer", &[400, 1 << 20, 1 << 20, 1 << 20, 1 << 20]),
     ("mvcc.spill_run", &[2, 2, 3, 1_000]),
