@@ -16,6 +16,8 @@ pub struct QueryCaches {
     pub results: results::ResultCache,
     pub(crate) workload: workload::Workload,
     pub(crate) usage: std::sync::Arc<usage::Usage>,
+    /// The name of each role by its number, when somebody last read all roles. Roles are stored by name.
+    pub(crate) role_names: engine_base::latch::Latch<std::collections::BTreeMap<u32, String>>,
 }
 
 /// The content belongs to other sessions too, so it appears in no log.

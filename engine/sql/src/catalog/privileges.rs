@@ -121,6 +121,18 @@ pub(super) fn decides_rights(key: &[u8]) -> bool {
     matches!(key.first(), Some(&(OBJECT | PROPERTIES | ROLES)))
 }
 
+/// The stored roles, with the built-in one first, and the predefined one last.
+fn decode_roles<'b>(stored: impl Iterator<Item = &'b Vec<u8>>) -> Result<Vec<Role>> {
+    let mut roles = vec![Role::built_in()];
+    for bytes in stored {
+        roles.push(FORMAT.deserialize(bytes)?);
+    }
+    if roles.iter().all(|role| role.name != MONITOR_NAME) {
+        roles.push(Role::monitor());
+    }
+    Ok(roles)
+}
+
 fn denied(message: &str, hint: &str) -> Failure {
     Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied: {message}")).with_hint(hint).into()
 }
@@ -161,24 +173,30 @@ impl Catalog<'_> {
     /// All roles at the transaction's time, the built-in one first.
     pub fn roles(&self) -> Result<Vec<Role>> {
         let pairs = self.txn.scan(keycode::prefix_range(&[ROLES]), Read::Data)?;
-        self.decode_roles(pairs.collect::<std::result::Result<_, _>>()?)
-    }
-
-    /// Like [`Catalog::roles`], but at an old snapshot those of the present.
-    fn present_roles(&self) -> Result<Vec<Role>> {
-        self.decode_roles(self.pairs_today(ROLES)?.into_iter().collect())
-    }
-
-    fn decode_roles(&self, pairs: Vec<Pair>) -> Result<Vec<Role>> {
-        let mut roles = vec![Role::built_in()];
+        let pairs: Vec<Pair> = pairs.collect::<std::result::Result<_, _>>()?;
+        let roles = decode_roles(pairs.iter().map(|(_, bytes)| bytes))?;
         for (key, bytes) in pairs {
-            roles.push(FORMAT.deserialize(&bytes)?);
             self.remember(key, Some(bytes));
         }
-        if roles.iter().all(|role| role.name != MONITOR_NAME) {
-            roles.push(Role::monitor());
-        }
         Ok(roles)
+    }
+
+    /// The role with a number, at an old snapshot that of the present. It reads all roles only if the node does not know the name.
+    fn find_role(&self, id: u32) -> Result<Option<Role>> {
+        let names = self.variables.and_then(super::Variables::inputs).map(|inputs| &inputs.caches.role_names);
+        if let Some(name) = names.and_then(|names| names.read().get(&id).cloned())
+            && let Some(role) = self.role(&name)?.filter(|role| role.id == id)
+        {
+            return Ok(Some(role));
+        }
+        let all = decode_roles(self.pairs_today(ROLES)?.values())?;
+        if let Some(names) = names {
+            *names.write() = all.iter().map(|role| (role.id, role.name.clone())).collect();
+        }
+        let Some(role) = all.into_iter().find(|role| role.id == id) else { return Ok(None) };
+        // A plan depends on this role, and on no other.
+        self.role(&role.name)?;
+        Ok(Some(role))
     }
 
     /// Dumps name the owner `postgres`, so that is another name of the superuser.
@@ -208,8 +226,7 @@ impl Catalog<'_> {
         if let Some(role) = self.role(name)?.filter(|role| role.id == id) {
             return Ok(role);
         }
-        let renamed = self.present_roles()?.into_iter().find(|role| role.id == id);
-        Ok(renamed.unwrap_or_else(|| Role { id, name: name.into(), is_dropped: true, ..Role::default() }))
+        Ok(self.find_role(id)?.unwrap_or_else(|| Role { id, name: name.into(), is_dropped: true, ..Role::default() }))
     }
 
     fn role_of(&self, User { name, identity }: &User) -> Result<Role> {
@@ -297,11 +314,15 @@ impl Catalog<'_> {
 
     /// A role and those that it is a member of. `inherited` leaves out the ones behind a role with NOINHERIT.
     pub fn groups(&self, role: &Role, inherited: bool) -> Result<BTreeSet<u32>> {
-        let all = if role.member_of.is_empty() { Vec::new() } else { self.present_roles()? };
-        let (mut groups, mut next) = (BTreeSet::new(), vec![role]);
-        while let Some(role) = next.pop() {
-            if groups.insert(role.id) && (!inherited || role.has("inherit")) {
-                next.extend(all.iter().filter(|group| role.member_of.contains(&group.id)));
+        let above =
+            |role: &Role| if !inherited || role.has("inherit") { role.member_of.clone() } else { BTreeSet::new() };
+        let (mut groups, mut next) = (BTreeSet::from([role.id]), Vec::from_iter(above(role)));
+        while let Some(id) = next.pop() {
+            if !groups.contains(&id)
+                && let Some(group) = self.find_role(id)?
+            {
+                groups.insert(id);
+                next.extend(above(&group));
             }
         }
         Ok(groups)
