@@ -403,8 +403,8 @@ impl<'a> Memory<'a> {
 
     /// Reserves memory, or fails: for rows that cannot spill.
     ///
-    /// With temporary files, all such rows of a statement together can always use half of `work_mem`. Otherwise a window
-    /// function would fail if the sort of its input just fits into memory, and succeed with a larger input, whose sort spills.
+    /// With temporary files, all such rows of a statement together can always use half of `work_mem`. Otherwise an ordered
+    /// aggregate would fail if the sort of its input just fits into memory, and succeed with a larger input, whose sort spills.
     pub fn must_take(&mut self, bytes: usize) -> Result<(), Failure> {
         self.reservation.add(bytes)?;
         self.pinned += bytes;

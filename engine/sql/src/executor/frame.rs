@@ -1,12 +1,10 @@
-//! The rows of one partition of a window, and the frame of each row.
+//! The frame of each row in the partition of a window.
 
-use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use super::batch::Batch;
-use super::boundaries::Boundaries;
 use super::evaluate::{Env, Tuple};
+use super::partition::{Partition, Place};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
 use crate::functions::window::{Edge, Exclude, Operands, Unit, Window};
@@ -14,51 +12,42 @@ use crate::types::{Interval, Value};
 
 type Result<T> = std::result::Result<T, Failure>;
 
-pub(super) struct Partition<'p> {
-    pub rows: &'p Batch,
-    pub env: Env<'p>,
-    /// Where each group of peers begins, and then the number of rows.
-    starts: Vec<usize>,
-}
-
-/// A row of a partition.
+/// A partition, with what its expressions need.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
-    pub row: usize,
-    /// The number of its group of peers.
-    pub group: usize,
+pub(super) struct Rows<'p> {
+    pub partition: &'p Partition,
+    pub env: Env<'p>,
 }
 
-impl<'p> Partition<'p> {
-    pub fn new(rows: &'p Batch, peers: &mut Boundaries<'_>, env: Env<'p>) -> Result<Self> {
-        let mut starts = vec![0];
-        for row in 0..rows.len() {
-            if peers.key_changes(rows, row, env)? && row > 0 {
-                starts.push(row);
-            }
+impl Rows<'_> {
+    pub fn value(self, expr: &Expr, row: usize) -> Result<Value> {
+        if let Expr::Constant(value) = expr {
+            return Ok(value.clone());
         }
-        starts.push(rows.len());
-        Ok(Self { rows, env, starts })
+        let page = self.partition.page_of(row)?;
+        self.env.evaluate(expr, Tuple::of(page.rows.row(row - page.range().start)))
     }
+}
 
-    pub fn places(&self) -> impl Iterator<Item = Place> {
-        (0..self.starts.len() - 1).flat_map(|group| self.peers(group).map(move |row| Place { row, group }))
-    }
+/// Finds the frames of one call.
+pub(super) struct Frames<'a> {
+    pub window: &'a Window,
+    pub operands: Operands<'a, Expr>,
+    /// The result of the last search for each edge.
+    found: [usize; 2],
+}
 
-    pub fn peers(&self, group: usize) -> Range<usize> {
-        self.starts[group]..self.starts[group + 1]
-    }
-
-    pub fn value(&self, expr: &'p Expr, row: usize) -> Result<Cow<'p, Value>> {
-        self.env.value(expr, Tuple::of(self.rows.row(row)))
+impl<'a> Frames<'a> {
+    pub fn new(window: &'a Window, operands: Operands<'a, Expr>) -> Self {
+        Self { window, operands, found: [0; 2] }
     }
 
     /// The frame of a row. It has several parts only with EXCLUDE.
-    pub fn frame(&self, window: &Window, operands: &Operands<'p, Expr>, place: Place) -> Result<[Range<usize>; 3]> {
-        let start = self.edge(window, operands, place, 0)?;
-        let end = self.edge(window, operands, place, 1)?.max(start);
-        let (own, peers) = (place.row..place.row + 1, self.peers(place.group));
-        let (gap, kept) = match window.frame.exclude {
+    pub fn of(&mut self, rows: Rows<'_>, place: Place) -> Result<[Range<usize>; 3]> {
+        let start = self.edge(rows, place, 0)?;
+        let end = self.edge(rows, place, 1)?.max(start);
+        let (own, peers) = (place.row..place.row + 1, place.peers[0]..place.peers[1]);
+        let (gap, kept) = match self.window.frame.exclude {
             Exclude::Nothing => return Ok([start..end, 0..0, 0..0]),
             Exclude::Row => (own, 0..0),
             Exclude::Group => (peers, 0..0),
@@ -69,46 +58,50 @@ impl<'p> Partition<'p> {
     }
 
     /// The first row of the frame for `side` 0, and the first row behind it for `side` 1.
-    fn edge(&self, window: &Window, operands: &Operands<'p, Expr>, place: Place, side: usize) -> Result<usize> {
-        let (unit, edge) = (window.frame.unit, window.frame.edges[side]);
+    fn edge(&mut self, rows: Rows<'_>, place: Place, side: usize) -> Result<usize> {
+        let (unit, edge) = (self.window.frame.unit, self.window.frame.edges[side]);
         let distance = match edge {
             Edge::First => return Ok(0),
-            Edge::Last => return Ok(self.rows.len()),
+            Edge::Last => return Ok(rows.partition.len()),
             Edge::Current => 0,
             Edge::Preceding | Edge::Following => {
-                match check_offset(&*self.value(operands.offsets[side], place.row)?)? {
+                match check_offset(&rows.value(self.operands.offsets[side], place.row)?)? {
                     Value::Integer(n) if unit != Unit::Range => {
                         *n as isize * if edge == Edge::Preceding { -1 } else { 1 }
                     }
-                    _ => return self.search(window, operands, place, side),
+                    _ => return self.search(rows, place, side),
                 }
             }
         };
-        Ok(match unit {
-            Unit::Rows => (place.row + side).saturating_add_signed(distance).min(self.rows.len()),
-            Unit::Range | Unit::Groups => {
-                self.starts[(place.group + side).saturating_add_signed(distance).min(self.starts.len() - 1)]
-            }
-        })
+        match unit {
+            Unit::Rows => Ok((place.row + side).saturating_add_signed(distance).min(rows.partition.len())),
+            Unit::Range | Unit::Groups if distance == 0 => Ok(place.peers[side]),
+            Unit::Range | Unit::Groups => rows.partition.start((place.group + side).saturating_add_signed(distance)),
+        }
     }
 
-    /// Like [`Partition::edge`], for RANGE with an offset.
-    fn search(&self, window: &Window, operands: &Operands<'p, Expr>, place: Place, side: usize) -> Result<usize> {
-        let bound = self.value(operands.bounds[side], place.row)?;
-        if matches!(*bound, Value::Null) {
-            return Ok(self.starts[place.group + side]);
+    /// Like [`Frames::edge`], for RANGE with an offset. The search gallops from the edge of the row before, because bisecting
+    /// would read pages all over a file.
+    fn search(&mut self, rows: Rows<'_>, place: Place, side: usize) -> Result<usize> {
+        let bound = rows.value(self.operands.bounds[side], place.row)?;
+        if matches!(bound, Value::Null) {
+            return Ok(place.peers[side]);
         }
-        let (descending, nulls_first) = window.order[0];
-        let (mut low, mut high) = (0, self.rows.len());
+        let (descending, nulls_first) = self.window.order[0];
+        let (mut low, mut high) = (0, rows.partition.len());
+        let (mut guess, mut step) = (if place.row == 0 { 0 } else { self.found[side].min(high - 1) }, 1);
         while low < high {
-            let middle = low.midpoint(high);
-            let is_before = match self.value(operands.key, middle)?.compare(&bound) {
+            let middle = if (low..high).contains(&guess) { guess } else { low.midpoint(high) };
+            let is_before = match rows.value(self.operands.key, middle)?.compare(&bound) {
                 None => nulls_first,
                 Some(Ordering::Equal) => side == 1,
                 Some(order) => order.is_lt() != descending,
             };
-            (low, high) = if is_before { (middle + 1, high) } else { (low, middle) };
+            (low, high, guess) =
+                if is_before { (middle + 1, high, middle + step) } else { (low, middle, middle.saturating_sub(step)) };
+            step = (2 * step).min(rows.partition.len());
         }
+        self.found[side] = low;
         Ok(low)
     }
 }

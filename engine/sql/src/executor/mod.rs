@@ -47,6 +47,7 @@ mod lookup_join;
 mod merge_join;
 pub(crate) mod output;
 mod pair_sort;
+mod partition;
 mod pile;
 mod plain;
 mod point;

@@ -1,4 +1,4 @@
-//! Temporary files: data that does not fit in memory, written in blocks and read back in order.
+//! Temporary files: data that does not fit in memory, written in blocks and read back.
 //!
 //! A file of a [`DiskSpill`] is unlinked as soon as it is open, so the operating system frees it with the last handle,
 //! even after a crash. Older versions kept the names; opening the directory removes the files that they [left
@@ -6,6 +6,7 @@
 //! statement.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -93,7 +94,7 @@ pub(super) fn beyond_limit(limit: u64) -> Failure {
 
 knob! {
     /// The size at which a block is written, in bytes. A block ends with a whole record, so it may be longer.
-    BLOCK = "spill.block", 64 << 10, at least 1
+    pub(super) BLOCK = "spill.block", 64 << 10, at least 1
 }
 
 #[derive(Clone, Copy)]
@@ -182,7 +183,13 @@ impl<'a> Writer<'a> {
         self.write(|bytes| row_into(bytes, row))
     }
 
-    fn flush(&mut self) -> Result<(), Failure> {
+    /// How many blocks are complete.
+    pub fn blocks(&self) -> usize {
+        self.file.blocks.len()
+    }
+
+    /// Ends the block, if it has a record.
+    pub fn flush(&mut self) -> Result<(), Failure> {
         let length = self.buffer.len();
         if length > 0 {
             self.ctx.grow_temporary(length as u64)?;
@@ -200,23 +207,28 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Reads a file from its start.
 pub(super) struct Reader {
     file: Rc<File>,
-    block: usize,
+    /// The blocks that are left.
+    blocks: Range<usize>,
     buffer: Vec<u8>,
     position: usize,
 }
 
 impl Reader {
+    /// Reads the whole file.
     pub fn new(file: Rc<File>) -> Self {
-        Self { file, block: 0, buffer: Vec::new(), position: 0 }
+        Self { blocks: 0..file.blocks.len(), file, buffer: Vec::new(), position: 0 }
+    }
+
+    pub fn of_block(file: Rc<File>, block: usize) -> Self {
+        Self { blocks: block..block + 1, ..Self::new(file) }
     }
 
     /// The next record; `None` at the end.
     pub fn next(&mut self) -> Result<Option<&[u8]>, Failure> {
         if self.position == self.buffer.len() {
-            let Some(block) = self.file.blocks.get(self.block).copied() else { return Ok(None) };
+            let Some(block) = self.file.blocks[self.blocks.clone()].first().copied() else { return Ok(None) };
             self.buffer.resize(block.length, 0);
             let mut tries = 1;
             // A read may fail or return wrong bytes once, and succeed when repeated.
@@ -234,7 +246,7 @@ impl Reader {
                     _ => tries += 1,
                 }
             }
-            (self.block, self.position) = (self.block + 1, 0);
+            (self.blocks.start, self.position) = (self.blocks.start + 1, 0);
         }
         // The checksum matched, so these are the bytes that `write` produced.
         let rest = &self.buffer[self.position..];

@@ -1,9 +1,10 @@
-//! Window functions over sorted input, one partition at a time. A partition must fit into memory.
+//! Window functions over sorted input, one [partition](super::partition) at a time. Each page of it is a batch of results.
 //!
 //! An aggregate keeps its state from row to row while the frame only grows. Counts, and sums of integers and of NUMERIC, also drop the rows that
 //! leave it. Other aggregates start again then, so they take time in proportion to the size of the frame.
 
 use std::ops::Range;
+use std::rc::Rc;
 
 use super::accumulate::States;
 use super::batch::{Batch, WANTED};
@@ -11,11 +12,12 @@ use super::boundaries::Boundaries;
 use super::bytecode::Evaluator;
 use super::context::Memory;
 use super::evaluate::Env;
-use super::frame::{Partition, Place};
+use super::frame::{Frames, Rows};
+use super::partition::{Page, Partition, PartitionWriter, Place};
 use super::{Boxed, Context, Operator, Outer};
 use crate::algebra::Expr;
 use crate::error::{Error, Failure, SqlState};
-use crate::functions::window::{Exclude, Operands, Window, WindowFunction};
+use crate::functions::window::{Exclude, Operands, WindowFunction};
 use crate::functions::{AggregateFunction, Function};
 use crate::types::Value;
 
@@ -32,13 +34,34 @@ pub(super) struct Windows<'a> {
     /// The current input batch, and the position of its next row.
     rows: Batch,
     next: usize,
+    /// A partition whose later pages are still to be returned, and the first of their rows.
+    unfinished: Option<(Partition, usize)>,
     memory: Memory<'a>,
+    /// The memory of the results of one page.
+    results_memory: Memory<'a>,
 }
 
 struct Call<'a> {
-    window: &'a Window,
-    operands: Operands<'a, Expr>,
-    first_argument: Evaluator<'a>,
+    frames: Frames<'a>,
+    argument: FirstArgument<'a>,
+    /// `None` if the function is no aggregate.
+    running: Option<Running<'a>>,
+}
+
+struct FirstArgument<'a> {
+    evaluator: Evaluator<'a>,
+    /// The first row of the furthest page that was read, which is the batch of the evaluator.
+    page: usize,
+}
+
+/// An aggregate over the frame of the last row.
+struct Running<'a> {
+    function: AggregateFunction,
+    states: States,
+    memory: Memory<'a>,
+    /// The rows that the state has, if they are one range.
+    added: Option<Range<usize>>,
+    result: Value,
 }
 
 /// The condition of FILTER, which is TRUE in a call without one.
@@ -49,26 +72,32 @@ pub(crate) fn window_filter<'a>(operands: &Operands<'a, Expr>) -> Option<&'a Exp
 impl<'a> Windows<'a> {
     pub fn new(ctx: &'a Context<'a>, input: Boxed<'a>, calls: &'a [Expr], width: usize) -> Self {
         let calls = calls.iter().map(|call| match call {
-            Expr::Call(Function::Window(window), operands) => Call::new(window, window.operands(operands)),
+            Expr::Call(Function::Window(window), operands) => {
+                Call::new(ctx, Frames::new(window, window.operands(operands)))
+            }
             other => unreachable!("{other:?} is no window function"),
         });
         let calls: Vec<Call<'a>> = calls.collect();
         Self {
             ctx,
             input: Some(input),
-            partitions: Boundaries::new(calls[0].operands.partition),
-            peers: Boundaries::new(calls[0].operands.order),
+            partitions: Boundaries::new(calls[0].frames.operands.partition),
+            peers: Boundaries::new(calls[0].frames.operands.order),
             calls,
             width,
             rows: Batch::default(),
             next: 0,
+            unfinished: None,
             memory: Memory::new(ctx),
+            results_memory: Memory::new(ctx),
         }
     }
 
     /// Reads the next partition, with NULLs in place of the results.
-    fn read(&mut self, env: Env<'_>) -> Result<Batch> {
-        let mut partition = Batch::new(self.width);
+    fn read(&mut self, env: Env<'_>) -> Result<Partition> {
+        self.memory.clear();
+        self.calls.iter_mut().for_each(Call::reset);
+        let mut partition = PartitionWriter::new(self.ctx, self.width);
         while let Some(input) = &mut self.input {
             if self.next == self.rows.len() {
                 match input.next(env.outer, WANTED.get())? {
@@ -80,36 +109,33 @@ impl<'a> Windows<'a> {
             if self.partitions.key_changes(&self.rows, self.next, env)? && !partition.is_empty() {
                 break;
             }
-            let row = self.rows.row_mut(self.next);
-            self.memory.must_take(Batch::size_of(row))?;
-            partition.extend(row.iter_mut().map(Value::take).chain(Value::nulls(self.calls.len())));
+            let begins_group = self.peers.key_changes(&self.rows, self.next, env)? || partition.is_empty();
+            partition.push(self.rows.row_mut(self.next), begins_group, &mut self.memory)?;
             self.next += 1;
         }
-        Ok(partition)
+        partition.finish()
     }
 }
 
 impl Operator for Windows<'_> {
     fn next(&mut self, outer: Option<&Outer<'_>>, _: usize) -> Result<Option<Batch>> {
         let env = Env::new(self.ctx, outer);
-        self.memory.clear();
-        let mut rows = self.read(env)?;
-        if rows.is_empty() {
+        self.results_memory.clear();
+        let (partition, first) = if let Some(rest) = self.unfinished.take() { rest } else { (self.read(env)?, 0) };
+        if partition.len() == 0 {
             return Ok(None);
         }
-        let partition = Partition::new(&rows, &mut self.peers, env)?;
-        let mut results = Vec::with_capacity(rows.len() * self.calls.len());
+        let (rows, page) = (Rows { partition: &partition, env }, partition.page_of(first)?);
+        let mut results = Vec::with_capacity(page.rows.len() * self.calls.len());
         for call in &mut self.calls {
-            call.first_argument.reset();
-            self.ctx.step(rows.len())?;
-            if let WindowFunction::Aggregate(function) = call.window.function {
-                call.aggregate(function, &partition, &mut results, &mut self.memory)?;
-            } else {
-                for place in partition.places() {
-                    results.push(call.result(&partition, place)?);
-                }
+            self.ctx.step(page.rows.len())?;
+            for place in partition.places(&page)? {
+                results.push(call.result(rows, place, &mut self.results_memory)?);
             }
         }
+        // Without the partition, its last page needs no copy.
+        self.unfinished = Some((partition, page.range().end)).filter(|(partition, next)| *next < partition.len());
+        let mut rows = Rc::unwrap_or_clone(page).rows;
         for (results, column) in results.chunks_mut(rows.len()).zip(self.width - self.calls.len()..) {
             for (row, result) in results.iter_mut().enumerate() {
                 std::mem::swap(&mut rows.row_mut(row)[column], result);
@@ -119,19 +145,115 @@ impl Operator for Windows<'_> {
     }
 }
 
+impl FirstArgument<'_> {
+    #[inline]
+    fn get<'v>(&'v mut self, page: &'v Page, row: usize, env: Env<'v>) -> Result<&'v Value> {
+        let first = page.range().start;
+        if first < self.page {
+            return self.evaluator.interpret(page.rows.row(row - first), env);
+        }
+        if first > self.page {
+            self.turn_to(first);
+        }
+        self.evaluator.get(&page.rows, row - first, env)
+    }
+
+    fn turn_to(&mut self, page: usize) {
+        self.evaluator.reset();
+        self.page = page;
+    }
+
+    /// Passes the arguments of the rows that count to `take`. Returns false as soon as that does.
+    fn each(
+        &mut self,
+        rows: Rows<'_>,
+        mut range: Range<usize>,
+        second: Option<&Expr>,
+        mut take: impl FnMut(&Value, Option<&Value>) -> Result<bool>,
+    ) -> Result<bool> {
+        while !range.is_empty() {
+            let page = rows.partition.page_of(range.start)?;
+            let end = range.end.min(page.range().end);
+            rows.env.ctx.step(end - range.start)?;
+            for row in range.start..end {
+                let first = self.get(&page, row, rows.env)?;
+                let second = || second.map(|arg| rows.value(arg, row)).transpose();
+                if !matches!(*first, Value::Null) && !take(first, second()?.as_ref())? {
+                    return Ok(false);
+                }
+            }
+            range.start = end;
+        }
+        Ok(true)
+    }
+}
+
 impl<'a> Call<'a> {
-    fn new(window: &'a Window, operands: Operands<'a, Expr>) -> Self {
-        Self { window, first_argument: Evaluator::of_aggregate(operands.args, window_filter(&operands)), operands }
+    fn new(ctx: &'a Context<'a>, frames: Frames<'a>) -> Self {
+        let evaluator = Evaluator::of_aggregate(frames.operands.args, window_filter(&frames.operands));
+        let running = if let WindowFunction::Aggregate(function) = frames.window.function {
+            let (states, memory) = (States::new(function), Memory::new(ctx));
+            Some(Running { function, states, memory, added: None, result: Value::Null })
+        } else {
+            None
+        };
+        Self { frames, argument: FirstArgument { evaluator, page: 0 }, running }
+    }
+
+    /// A partition begins.
+    fn reset(&mut self) {
+        self.argument.turn_to(0);
+        if let Some(running) = &mut self.running {
+            running.added = None;
+            running.memory.clear();
+        }
+    }
+
+    /// `kept` is the memory of the results.
+    fn result(&mut self, rows: Rows<'_>, place: Place, kept: &mut Memory<'_>) -> Result<Value> {
+        let Some(Running { function, states, memory, added, result }) = &mut self.running else {
+            return self.plain_result(rows, place);
+        };
+        let mut parts = self.frames.of(rows, place)?;
+        let whole = (self.frames.window.frame.exclude == Exclude::Nothing).then(|| parts[0].clone());
+        if whole.is_none() || whole != *added {
+            let second = self.frames.operands.args.get(1);
+            match (&added, &mut parts[0]) {
+                (Some(old), new)
+                    if old.contains(&new.start)
+                        && old.end <= new.end
+                        && self
+                            .argument
+                            .each(rows, old.start..new.start, second, |value, _| Ok(states.remove(0, value)))? =>
+                {
+                    new.start = old.end;
+                }
+                _ => {
+                    memory.clear();
+                    states.clear();
+                    states.add_group(*function);
+                }
+            }
+            for part in parts {
+                self.argument.each(rows, part, second, |value, second| {
+                    states.add(0, *function, (value, second), memory).map(|()| true)
+                })?;
+            }
+            states.finish(0, *function, result)?;
+            kept.must_take(result.heap_size())?;
+            *added = whole;
+        }
+        Ok(result.clone())
     }
 
     /// The result of a function that is no aggregate.
-    fn result(&mut self, partition: &Partition<'_>, place: Place) -> Result<Value> {
-        let (function, args) = (self.window.function, self.operands.args);
-        let (count, peers) = (partition.rows.len(), partition.peers(place.group));
-        let frame = || partition.frame(self.window, &self.operands, place).map(|parts| parts.into_iter().flatten());
+    fn plain_result(&mut self, rows: Rows<'_>, place: Place) -> Result<Value> {
+        let (function, args) = (self.frames.window.function, self.frames.operands.args);
+        let (count, peers) = (rows.partition.len(), place.peers[0]..place.peers[1]);
+        let mut frame = || self.frames.of(rows, place).map(|parts| parts.into_iter().flatten());
         let mut of_row = |arg: usize, row: Option<usize>| match args.get(arg).zip(row) {
-            Some((_, row)) if arg == 0 => Ok(self.first_argument.get(partition.rows, row, partition.env)?.clone()),
-            Some((arg, row)) => Ok(partition.value(arg, row)?.into_owned()),
+            Some((_, row)) if arg == 0 => self.argument.get(&*rows.partition.page_of(row)?, row, rows.env).cloned(),
+            Some((arg, row)) => rows.value(arg, row),
             None => Ok(Value::Null),
         };
         let number = if function == WindowFunction::Ntile {
@@ -173,70 +295,5 @@ impl<'a> Call<'a> {
             WindowFunction::LastValue => of_row(0, frame()?.next_back()),
             WindowFunction::Aggregate(_) => unreachable!("the caller handles aggregates"),
         }
-    }
-
-    /// Appends the result of an aggregate for each row. `kept` is the memory of the results.
-    fn aggregate(
-        &mut self,
-        function: AggregateFunction,
-        partition: &Partition<'_>,
-        results: &mut Vec<Value>,
-        kept: &mut Memory<'_>,
-    ) -> Result<()> {
-        let (mut states, mut memory) = (States::new(function), Memory::new(partition.env.ctx));
-        // The rows that the state has, if they are one range.
-        let (mut added, mut result) = (None::<Range<usize>>, Value::Null);
-        for place in partition.places() {
-            let mut parts = partition.frame(self.window, &self.operands, place)?;
-            let whole = (self.window.frame.exclude == Exclude::Nothing).then(|| parts[0].clone());
-            if whole.is_none() || whole != added {
-                match (&added, &mut parts[0]) {
-                    (Some(old), new)
-                        if old.contains(&new.start)
-                            && old.end <= new.end
-                            && self.each(
-                                partition,
-                                old.start..new.start,
-                                |value, _| Ok(states.remove(0, value)),
-                            )? =>
-                    {
-                        new.start = old.end;
-                    }
-                    _ => {
-                        memory.clear();
-                        states.clear();
-                        states.add_group(function);
-                    }
-                }
-                for part in parts {
-                    self.each(partition, part, |value, second| {
-                        states.add(0, function, (value, second), &mut memory).map(|()| true)
-                    })?;
-                }
-                states.finish(0, function, &mut result)?;
-                kept.must_take(result.heap_size())?;
-                added = whole;
-            }
-            results.push(result.clone());
-        }
-        Ok(())
-    }
-
-    /// Passes the arguments of the rows that count to `take`. Returns false as soon as that does.
-    fn each(
-        &mut self,
-        partition: &Partition<'_>,
-        rows: Range<usize>,
-        mut take: impl FnMut(&Value, Option<&Value>) -> Result<bool>,
-    ) -> Result<bool> {
-        partition.env.ctx.step(rows.len())?;
-        for row in rows {
-            let first = self.first_argument.get(partition.rows, row, partition.env)?;
-            let second = || self.operands.args.get(1).map(|arg| partition.value(arg, row)).transpose();
-            if !matches!(*first, Value::Null) && !take(first, second()?.as_deref())? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 }

@@ -165,3 +165,25 @@ fn show_storage_has_the_figures_of_a_survey() {
     let names = ["level_0_cells", "level_0_nodes", "level_0_fill_percent", "overflow_pages"];
     assert_eq!(names.map(shown), counted.map(|count| count.to_string()));
 }
+
+#[test]
+fn a_window_over_a_file_answers_as_in_memory() {
+    let mut session = open(&MemDisk::new()).unwrap().session();
+    let calls = [
+        "sum(n * 2) OVER (ORDER BY n)",
+        "count(*) OVER ()",
+        "max(n + 1) OVER (PARTITION BY n % 2 ORDER BY n / 7 GROUPS BETWEEN 2 PRECEDING AND 1 FOLLOWING EXCLUDE TIES)",
+        "sum(n + 1) OVER (ORDER BY n / 3 DESC RANGE BETWEEN 20 PRECEDING AND 9 FOLLOWING)",
+        "lag(note, 50, '') OVER (ORDER BY n)",
+        "cume_dist() OVER (ORDER BY n / 40)",
+    ];
+    for call in calls {
+        let rows = "SELECT n, repeat(n::text, 400) AS note FROM generate_series(1, 400) n";
+        let sql = format!(
+            "SELECT sum(length(note) + ascii(md5(concat(n, r))) * n) FROM (SELECT *, {call} r FROM ({rows}) t) w"
+        );
+        let [small, large] =
+            ["256kB", "1GB"].map(|memory| value(&mut session, &format!("SET work_mem = '{memory}'; {sql}")));
+        assert_eq!(small, large, "{call}");
+    }
+}

@@ -57,13 +57,19 @@ impl<'a> Evaluator<'a> {
                 (self.start, self.values) = (position, vector.into_values(count)?);
             }
         }
-        if let Some(value) = position.checked_sub(self.start).and_then(|offset| self.values.get(offset)) {
+        if let Some(offset) = position.checked_sub(self.start).filter(|offset| *offset < self.values.len()) {
+            let value = &self.values[offset];
             if engine_base::check::is_on() && self.filter.is_none() {
                 check_compiled_value(self.expr, Tuple::of(rows.row(position)), value, env);
             }
             return Ok(value);
         }
-        let row = Tuple::of(rows.row(position));
+        self.interpret(rows.row(position), env)
+    }
+
+    /// The value for a row that need not belong to the present batch.
+    pub fn interpret(&mut self, row: &[Value], env: Env<'_>) -> Result<&Value, Failure> {
+        let row = Tuple::of(row);
         self.interpreted = if env.holds(self.filter, row)? { env.evaluate(self.expr, row)? } else { Value::Null };
         Ok(&self.interpreted)
     }

@@ -21,7 +21,7 @@ const SETTINGS: [(&str, usize); 10] = [
 const UNLIMITED: usize = 1 << 30;
 
 /// The values suit inputs of tens of rows.
-const KNOBS: [(&str, &[usize]); 23] = [
+const KNOBS: [(&str, &[usize]); 24] = [
     ("bytecode.min_rows", &[1, 1, 2, 3, 8, 32]),
     ("executor.batch", &[1, 2, 3, 4, 7, 16, 24, 512]),
     ("executor.batch_texts", &[100, UNLIMITED, UNLIMITED]),
@@ -45,6 +45,7 @@ const KNOBS: [(&str, &[usize]); 23] = [
     ("spool.memory", &[0, 500, 3000]),
     ("subquery.cache_trial", &[0, 4, 1024, 1024]),
     ("subquery.steps_before_hashing", &[1, 1, 50, 1024]),
+    ("window.cached_pages", &[1, 2, 6]),
 ];
 
 /// Runs all parts of a parallel query, one after the other. Only on a node can workers pause and take turns.
