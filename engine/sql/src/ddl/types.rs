@@ -72,7 +72,11 @@ fn add_label(of: &mut Enumeration, name: &str, position: usize) -> Result<()> {
 fn relabel(value: &mut Value, new: &Arc<Label>) {
     match value {
         Value::Enum(old) if (old.of, old.order) == (new.of, new.order) => *old = Arc::clone(new),
-        Value::Array(values) => Arc::make_mut(values).iter_mut().for_each(|value| relabel(value, new)),
+        Value::Array(values) => {
+            let mut elements = values.to_vec();
+            elements.iter_mut().for_each(|value| relabel(value, new));
+            *values = elements.into();
+        }
         _ => {}
     }
 }

@@ -12,7 +12,7 @@ use crate::functions::routine::{Firing, TransitionTable, Variable};
 use crate::memory::Reservation;
 use crate::schema::{Event, Row, Table, Trigger, Type};
 use crate::system;
-use crate::types::{DataType, Value};
+use crate::types::{Array, DataType, Value};
 
 /// The old row and the new one.
 pub(super) type Pair = [Option<Row>; 2];
@@ -100,7 +100,7 @@ impl Group {
             ("tg_table_name", name),
             ("tg_relname", name),
         ];
-        let arguments: Arc<[Value]> = trigger.arguments.iter().map(|text| text.as_str().into()).collect();
+        let arguments: Array = trigger.arguments.iter().map(|text| text.as_str().into()).collect();
         let mut variables = vec![
             Variable::new("tg_relid", DataType::Oid.into(), system::oid(table.id).into()),
             Variable::new("tg_nargs", DataType::Int4.into(), Value::Integer(arguments.len() as i64)),

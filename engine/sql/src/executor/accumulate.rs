@@ -385,7 +385,7 @@ impl Accumulator {
             }
             Self::Best(value) | Self::OtherSum(value) => value.clone(),
             Self::Values(values) if values.is_empty() => Value::Null,
-            Self::Values(values) => Value::Array(values[..].into()),
+            Self::Values(values) => Value::Array(values.clone().into()),
             Self::Truth(truth) => truth.map_or(Value::Null, Value::Boolean),
             Self::Texts(texts) => texts.as_deref().map_or(Value::Null, Value::from),
             Self::Moments { count, squares, .. } => {

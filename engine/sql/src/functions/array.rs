@@ -75,7 +75,7 @@ fn record(names: &Value, values: &[&Value]) -> Result<Value, Error> {
     fn nesting(value: &Value) -> usize {
         value.parts().iter().map(|part| 1 + nesting(part)).max().unwrap_or(0)
     }
-    let names = if let Value::Array(names) = names { Some(Arc::clone(names)) } else { None };
+    let names = if let Value::Array(names) = names { Some(names.clone()) } else { None };
     let record = Value::Record(Arc::new(Record { names, values: values.iter().copied().cloned().collect() }));
     if nesting(&record) > MAX_NESTING {
         return Err(Error::new(

@@ -14,13 +14,14 @@ use std::sync::Arc;
 
 use self::body::Body;
 use self::lessons::Lessons;
-use crate::algebra::Node;
+use crate::algebra::{Expr, Node};
 use crate::binder::{Binder, Locals};
 use crate::catalog::{Catalog, Seen, holds_today, is_unchanged};
 use crate::dml::Writing;
 use crate::error::Failure;
 use crate::executor::output::Output;
 use crate::executor::{self, Rows};
+use crate::functions::Function;
 use crate::functions::environment::Environment;
 use crate::functions::routine::{Interpreter, NewInterpreter, Run};
 use crate::names::Lookup;
@@ -270,6 +271,16 @@ impl Plan {
         if let Body::Call(invocation, _) = &self.body { &invocation.outputs } else { &[] }
     }
 
+    /// For `SELECT $1 || x`, where `$1` is an array: the number of that parameter, and the plan of `SELECT '{}' || x`.
+    pub(crate) fn appended_elements(&self) -> Option<(usize, Self)> {
+        let Body::Query { node: Node::Project { input, exprs }, columns, modifiers } = &self.body else { return None };
+        let ([expr @ Expr::Call(..)], Node::Values { rows, .. }) = (&exprs[..], &**input) else { return None };
+        let (number, expr) = without_head(expr).filter(|_| rows.len() == 1)?;
+        let node = Node::Project { input: input.clone(), exprs: vec![expr] };
+        let body = Body::Query { node, columns: columns.clone(), modifiers: modifiers.clone() };
+        Some((number, Self { body, ..self.clone() }))
+    }
+
     /// The query, if it only reads one row by its primary key.
     #[doc(hidden)]
     pub fn point(&self) -> Option<&Node> {
@@ -299,5 +310,19 @@ impl Plan {
             }
             _ => Ok(None),
         }
+    }
+}
+
+/// Replaces the parameter to which an expression appends by an empty array. Also returns the number of that parameter.
+fn without_head(expr: &Expr) -> Option<(usize, Expr)> {
+    match expr {
+        Expr::Parameter(number) => Some((*number, Expr::Constant(Value::Array([].into())))),
+        Expr::Call(function @ Function::Scalar(scalar), args)
+            if ["array_append", "array_cat"].contains(&scalar.name()) =>
+        {
+            let (number, head) = without_head(&args[0])?;
+            Some((number, Expr::Call(function.clone(), vec![head, args[1].clone()])))
+        }
+        _ => None,
     }
 }

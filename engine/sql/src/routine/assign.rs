@@ -38,6 +38,11 @@ impl Frame<'_> {
         }
     }
 
+    /// Fails for an array with too many elements.
+    pub fn check_parts(&self, count: usize) -> Result<()> {
+        if count > self.memory() / size_of::<Value>() { too_large() } else { Ok(()) }
+    }
+
     fn memory(&self) -> usize {
         self.environment().options.settings.memory
     }
@@ -238,11 +243,15 @@ fn wrong_width(given: usize, wanted: usize) -> Result<()> {
     fail(SqlState::DATATYPE_MISMATCH, format!("the result has {given} columns, but the function returns {wanted}"))
 }
 
+fn too_large() -> Result<()> {
+    let message = format!("a value exceeds work_mem, or nests more than {MAX_NESTING} rows and arrays");
+    fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+}
+
 /// `left` is how many parts the value may have.
 fn check_size(value: &Value, depth: usize, left: &mut usize) -> Result<()> {
     if depth > MAX_NESTING || value.parts().len() > *left {
-        let message = format!("a value exceeds work_mem, or nests more than {MAX_NESTING} rows and arrays");
-        return fail(SqlState::PROGRAM_LIMIT_EXCEEDED, message);
+        return too_large();
     }
     *left -= value.parts().len();
     value.parts().iter().try_for_each(|part| check_size(part, depth + 1, left))

@@ -42,6 +42,8 @@ pub(super) struct Planned {
     /// The parameters of the plan, each with the type of its whole variable.
     places: Vec<(Place, Type)>,
     pub shape: Option<Arc<Shape>>,
+    /// For an expression that appends to a variable: that variable, and the plan for the new elements alone.
+    pub tail: Option<(Place, Box<Self>)>,
 }
 
 /// The result of a statement.
@@ -69,6 +71,15 @@ impl Outcome {
             return fail(SqlState::CARDINALITY_VIOLATION, "an expression returned more than one row");
         }
         Ok(self.rows.pop().unwrap_or_default())
+    }
+
+    pub fn only_value(self, sql: &Sql) -> Result<Value> {
+        let mut row = self.only_row()?;
+        if row.len() > 1 {
+            let message = format!("{:?} returns several columns, but one is expected", sql.text);
+            return fail(SqlState::SYNTAX_ERROR, message);
+        }
+        Ok(row.pop().into())
     }
 }
 
@@ -158,14 +169,7 @@ impl<'a> Frame<'a> {
     }
 
     pub fn value(&mut self, sql: &Sql) -> Result<Value> {
-        let mut row = self.execute(sql)?.only_row()?;
-        if row.len() > 1 {
-            return fail(
-                SqlState::SYNTAX_ERROR,
-                format!("{:?} returns several columns, but one is expected", sql.text),
-            );
-        }
-        Ok(row.pop().into())
+        self.execute(sql)?.only_value(sql)
     }
 
     pub fn execute(&mut self, sql: &Sql) -> Result<Outcome> {
@@ -173,7 +177,7 @@ impl<'a> Frame<'a> {
     }
 
     #[inline(never)]
-    fn planned(&mut self, sql: &Sql) -> Result<Option<Arc<Planned>>> {
+    pub fn planned(&mut self, sql: &Sql) -> Result<Option<Arc<Planned>>> {
         let cached = self.plans[sql.number].read().clone();
         if let Some(planned) = cached
             && self.variables.tables.is_empty()
@@ -241,12 +245,12 @@ impl<'a> Frame<'a> {
             self.environment(),
         )?;
         let typed = |place: Place| (place, self.variables[place.slot].datatype.clone());
-        let places = locals.into_places().into_iter().map(typed).collect();
-        Ok(Some(Arc::new(Planned {
-            shape: plan.columns().map(|columns| Shape::of_result(columns, plan.modifiers())),
-            plan,
-            places,
-        })))
+        let places: Vec<_> = locals.into_places().into_iter().map(typed).collect();
+        let shape = plan.columns().map(|columns| Shape::of_result(columns, plan.modifiers()));
+        let tail = plan.appended_elements().map(|(head, plan)| {
+            (places[head].0, Box::new(Planned { plan, places: places.clone(), shape: shape.clone(), tail: None }))
+        });
+        Ok(Some(Arc::new(Planned { plan, places, shape, tail })))
     }
 
     /// What follows an explicit lock must see all that its last holder has committed, also in rows that are not locked.
@@ -256,7 +260,7 @@ impl<'a> Frame<'a> {
         }
     }
 
-    fn run_plan(&mut self, Planned { plan, places, shape }: &Planned) -> Result<Outcome> {
+    pub fn run_plan(&mut self, Planned { plan, places, shape, .. }: &Planned) -> Result<Outcome> {
         self.read_behind_locks();
         if self.is_volatile && self.run.unseen_writes.exist() {
             plan.read_tables().iter().try_for_each(|table| self.run.unseen_writes.check(table))?;

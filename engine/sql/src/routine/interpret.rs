@@ -1,7 +1,5 @@
 //! Runs the statements of PL/pgSQL by walking their syntax tree. Each statement and each round of a loop counts as a step.
 
-use std::sync::Arc;
-
 use super::context::kind_of;
 use super::frame::{Caught, Frame, Outcome};
 use super::{Result, conditions};
@@ -16,9 +14,6 @@ use crate::syntax::ast::program::{
     Statement, Statements, Target,
 };
 use crate::types::{DataType, Value};
-
-/// The most NULLs that an assignment adds to an array.
-const MAX_GAP: usize = 1 << 16;
 
 /// Where the execution goes on after a statement.
 #[derive(Clone, Copy, PartialEq)]
@@ -128,7 +123,7 @@ impl Frame<'_> {
     fn simple<'p>(&mut self, statement: &'p Statement) -> Result<Flow<'p>> {
         match statement {
             Statement::Block(_) | Statement::Loop(_) | Statement::Choose { .. } => unreachable!("it contains others"),
-            Statement::Assign(target, sql) => self.value(sql).and_then(|value| self.assign(target, value))?,
+            Statement::Assign(target, sql) => self.assign_expression(target, sql)?,
             Statement::AssignElement(target, subscript, sql) => self.assign_element(target, subscript, sql)?,
             Statement::Leave { continues, label, condition } => {
                 if self.holds(condition.as_ref())? {
@@ -326,23 +321,6 @@ impl Frame<'_> {
             self.assign(target, value)?;
         }
         Ok(())
-    }
-
-    fn assign_element(&mut self, target: &Target, subscript: &Sql, sql: &Sql) -> Result<()> {
-        let (subscript, value, place) = (self.value(subscript)?, self.value(sql)?, self.place(target)?);
-        if !self.variables.datatype(place).datatype().is_some_and(DataType::is_array) {
-            return Err(Error::unsupported("an assignment to an element of anything but an array").into());
-        }
-        let mut elements = self.variables.value(place).parts().to_vec();
-        // Arrays begin at 1, but in PostgreSQL the first assignment chooses the lower bound.
-        let most = if elements.is_empty() { 1 } else { elements.len() + MAX_GAP };
-        let position = match self.convert(subscript, &DataType::Int4.into())? {
-            Value::Integer(position @ 1..) if position as usize <= most => position as usize,
-            other => return Err(Error::unsupported(format!("an assignment to element {other} of this array")).into()),
-        };
-        elements.resize(elements.len().max(position), Value::Null);
-        elements[position - 1] = value;
-        self.assign(target, Value::Array(Arc::from(elements)))
     }
 
     fn caught(&self) -> Result<&Caught> {

@@ -26,7 +26,11 @@ impl Held {
 
     /// A value is on its way into a variable or a result.
     pub fn expect(&self, value: &Value) {
-        self.converted.update(|bytes| bytes + size_of::<Value>() + value.heap_size());
+        self.expect_bytes(size_of::<Value>() + value.heap_size());
+    }
+
+    pub fn expect_bytes(&self, bytes: usize) {
+        self.converted.update(|converted| converted + bytes);
     }
 }
 

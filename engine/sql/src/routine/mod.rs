@@ -8,6 +8,7 @@
 //!
 //! A routine cannot end its transaction, and it is never inlined into a query.
 
+mod arrays;
 mod assign;
 mod call;
 mod conditions;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Column, Modifiers, Row, Table};
 use crate::error::{Failure, SqlState, fail};
-use crate::types::{self, DataType, Record, Value};
+use crate::types::{self, Array, DataType, Record, Value};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Type {
@@ -55,7 +55,7 @@ impl Type {
 /// The fields of a row value.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Shape {
-    pub names: Arc<[Value]>,
+    pub names: Array,
     pub types: Vec<Type>,
 }
 
@@ -94,6 +94,6 @@ impl Shape {
     }
 
     pub fn record(&self, values: Row) -> Value {
-        Value::Record(Arc::new(Record { names: Some(Arc::clone(&self.names)), values }))
+        Value::Record(Arc::new(Record { names: Some(self.names.clone()), values }))
     }
 }

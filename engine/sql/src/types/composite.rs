@@ -2,11 +2,10 @@
 
 use std::cmp::Ordering;
 use std::fmt::{self, Write as _};
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Value;
+use super::{Array, Value};
 use crate::error::{Error, SqlState};
 
 /// A value of an enum. It has all that comparisons and output need, so these do not read the catalog.
@@ -23,7 +22,7 @@ pub struct Label {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
     /// The names of the fields, if the row comes from a table or a query.
-    pub names: Option<Arc<[Value]>>,
+    pub names: Option<Array>,
     pub values: Vec<Value>,
 }
 
@@ -129,6 +128,7 @@ pub(super) fn heap_size(value: &Value) -> usize {
         Value::Jsonb(json) => json.heap_size(),
         Value::Special(value) => value.heap_size(),
         Value::Enum(label) => label.name.len(),
+        Value::Array(values) => values.heap_size(),
         other => other.parts().iter().map(|part| size_of::<Value>() + part.heap_size()).sum(),
     }
 }

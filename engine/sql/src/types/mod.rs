@@ -1,5 +1,6 @@
 //! SQL values and their types.
 
+mod array;
 pub(crate) mod bytes;
 mod cast;
 mod composite;
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 pub use smol_str::SmolStr;
 
+pub use array::Array;
 pub(crate) use cast::CastContext;
 pub use composite::{Label, Record};
 pub use datatype::{DataType, Dialect, Element};
@@ -60,7 +62,7 @@ pub enum Value {
     Jsonb(Arc<Jsonb>),
     Enum(Arc<Label>),
     /// One dimension, counted from 1.
-    Array(Arc<[Self]>),
+    Array(Array),
     Record(Arc<Record>),
     Special(Arc<Special>),
 }
