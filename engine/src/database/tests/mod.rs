@@ -5,6 +5,7 @@ mod dependents;
 #[cfg(unix)]
 mod files;
 mod full;
+mod growth;
 mod hash;
 mod hidden_values;
 mod keys;
