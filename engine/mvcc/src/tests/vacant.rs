@@ -26,13 +26,13 @@ fn row(number: u16) -> Vec<u8> {
 
 #[test]
 fn a_scan_sees_the_keys_of_its_snapshot() {
-    check!().with_type::<(u8, bool, [Step; 24])>().with_iterations(effort::scaled(200)).for_each(
+    check!().with_type::<(u8, bool, [Step; 24])>().with_iterations(effort::scaled(400)).for_each(
         |(run, forgets, steps)| {
             vacant::RUN.set(1 + usize::from(run % 8));
             recent::KEPT.set(if *forgets { 1 } else { 1 << 16 });
             let mut store = Store::new(Memory::new()).unwrap();
-            store.commit(1, (0..KEYS).map(|number| (row(number), Some(vec![]))), []).unwrap();
-            let mut states = vec![BTreeSet::new(), (0..KEYS).collect()];
+            store.commit(1, (0..KEYS).map(|number| (row(number), None)), []).unwrap();
+            let mut states = vec![BTreeSet::new(); 2];
             for step in steps {
                 let mut state = states[states.len() - 1].clone();
                 let writes = match *step {
