@@ -74,7 +74,9 @@ fn relabel(value: &mut Value, new: &Arc<Label>) {
         Value::Enum(old) if (old.of, old.order) == (new.of, new.order) => *old = Arc::clone(new),
         Value::Array(values) => {
             let mut elements = values.to_vec();
-            elements.iter_mut().for_each(|value| relabel(value, new));
+            for element in &mut elements {
+                relabel(element, new);
+            }
             *values = elements.into();
         }
         _ => {}

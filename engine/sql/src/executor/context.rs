@@ -386,6 +386,12 @@ impl<'a> Memory<'a> {
         self.take_within(bytes, self.spill_limit) && self.reservation.try_add(bytes)
     }
 
+    /// Like [`Memory::take`], for an operator that loses much by spilling: it always succeeds up to half of the limit.
+    pub fn take_up_to_half(&mut self, bytes: usize) -> bool {
+        let is_guaranteed = self.ctx.spill.is_some() && self.taken + bytes <= self.spill_limit / 2;
+        (self.take_within(bytes, self.spill_limit) || is_guaranteed) && self.reservation.try_add(bytes)
+    }
+
     #[inline]
     fn take_within(&mut self, bytes: usize, limit: usize) -> bool {
         let total = self.ctx.memory.get() + bytes;

@@ -1,9 +1,9 @@
 //! The rows of one partition of a window: in memory, and beyond the limit in a temporary file.
 //!
-//! A partition consists of *pages*. In memory it is one page. In a file each block is a page, and the last few pages that were
-//! used stay in memory. A window reads near the current row and near the two edges of its frame, so those few suffice.
+//! A partition consists of *pages*. In memory it is one page. In a file each block is a page, and the pages that were used
+//! last stay in memory. Most windows read only near the current row and near the two edges of its frame.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
@@ -18,7 +18,7 @@ use crate::types::Value;
 type Result<T> = std::result::Result<T, Failure>;
 
 knob! {
-    /// How many pages of a partition in a file stay in memory.
+    /// At least so many pages of a partition in a file stay in memory.
     CACHED = "window.cached_pages", 6, at least 1
 }
 
@@ -63,6 +63,9 @@ pub(super) struct Partition {
     width: usize,
     /// The page that was used last comes first.
     cached: RefCell<VecDeque<Rc<Page>>>,
+    /// The bytes that are reserved for these pages, and those that they have.
+    room: usize,
+    used: Cell<usize>,
     /// With the offset of each block. `None` if the one page is in memory.
     file: Option<(Rc<File>, Vec<Offset>)>,
 }
@@ -108,10 +111,15 @@ impl Partition {
                 page.starts.extend((*begins_group == 1).then_some(page.range().end));
                 page.rows.try_push_with(|values| row_from(row, values))?;
             }
+            self.used.update(|used| used + page.rows.size());
             Rc::new(page)
         };
         cached.push_front(Rc::clone(&page));
-        cached.truncate(CACHED.get());
+        while cached.len() > CACHED.get()
+            && let Some(old) = cached.pop_back_if(|_| self.used.get() > self.room)
+        {
+            self.used.update(|used| used - old.rows.size());
+        }
         Ok(page)
     }
 
@@ -133,6 +141,7 @@ pub(super) struct PartitionWriter<'a> {
     ctx: &'a Context<'a>,
     /// All rows, until they go to the file.
     page: Page,
+    /// The size of these rows, and later the room for the pages that stay in memory.
     bytes: usize,
     /// What the file has.
     written: Offset,
@@ -160,7 +169,7 @@ impl<'a> PartitionWriter<'a> {
         self.bytes += size;
         // One page would be in memory anyway. So many small partitions make no files.
         let is_one_page = self.ctx.spill().is_some() && rows.len() <= WANTED.get() && self.bytes <= BLOCK.get();
-        if memory.take(size) || is_one_page { Ok(()) } else { self.spill(memory) }
+        if memory.take_up_to_half(size) || is_one_page { Ok(()) } else { self.spill(memory) }
     }
 
     #[cold]
@@ -173,6 +182,7 @@ impl<'a> PartitionWriter<'a> {
             self.write(row, starts.get(self.written.groups) == Some(&number))?;
         }
         memory.clear();
+        self.bytes = if memory.take_up_to_half(self.bytes / 2) { self.bytes / 2 } else { 0 };
         Ok(())
     }
 
@@ -195,12 +205,19 @@ impl<'a> PartitionWriter<'a> {
     }
 
     pub fn finish(self) -> Result<Partition> {
-        let width = self.page.rows.width();
+        let (width, room, used) = (self.page.rows.width(), self.bytes, Cell::new(0));
         let Some((writer, offsets)) = self.file else {
             let end = Offset { rows: self.page.rows.len(), groups: self.page.starts.len() };
-            return Ok(Partition { end, width, cached: RefCell::new([Rc::new(self.page)].into()), file: None });
+            return Ok(Partition {
+                end,
+                width,
+                room,
+                used,
+                cached: RefCell::new([Rc::new(self.page)].into()),
+                file: None,
+            });
         };
         let file = Some((Rc::new(writer.finish()?), offsets));
-        Ok(Partition { end: self.written, width, cached: RefCell::default(), file })
+        Ok(Partition { end: self.written, width, room, used, cached: RefCell::default(), file })
     }
 }

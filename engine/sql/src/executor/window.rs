@@ -96,7 +96,6 @@ impl<'a> Windows<'a> {
     /// Reads the next partition, with NULLs in place of the results.
     fn read(&mut self, env: Env<'_>) -> Result<Partition> {
         self.memory.clear();
-        self.calls.iter_mut().for_each(Call::reset);
         let mut partition = PartitionWriter::new(self.ctx, self.width);
         while let Some(input) = &mut self.input {
             if self.next == self.rows.len() {
@@ -131,6 +130,9 @@ impl Operator for Windows<'_> {
             self.ctx.step(page.rows.len())?;
             for place in partition.places(&page)? {
                 results.push(call.result(rows, place, &mut self.results_memory)?);
+            }
+            if page.range().end == partition.len() {
+                call.reset();
             }
         }
         // Without the partition, its last page needs no copy.
@@ -200,11 +202,12 @@ impl<'a> Call<'a> {
         Self { frames, argument: FirstArgument { evaluator, page: 0 }, running }
     }
 
-    /// A partition begins.
+    /// Ends a partition, and frees the state before the next call needs its own.
     fn reset(&mut self) {
         self.argument.turn_to(0);
         if let Some(running) = &mut self.running {
-            running.added = None;
+            (running.added, running.result) = (None, Value::Null);
+            running.states.clear();
             running.memory.clear();
         }
     }

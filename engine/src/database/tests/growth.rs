@@ -11,7 +11,7 @@ fn value(session: &mut Session<Memory>, sql: &str) -> String {
 }
 
 /// The bytes that a query allocates, after a first run has filled the caches.
-fn cost(session: &mut Session<Memory>, sql: &str, expected: impl ToString) -> u64 {
+fn cost(session: &mut Session<Memory>, sql: &str, expected: impl std::fmt::Display) -> u64 {
     let mut run = || assert_eq!(value(session, sql), expected.to_string(), "{sql}");
     run();
     measure(run).bytes_total

@@ -187,3 +187,11 @@ fn a_window_over_a_file_answers_as_in_memory() {
         assert_eq!(small, large, "{call}");
     }
 }
+
+#[test]
+fn the_aggregates_of_a_window_need_their_states_one_after_the_other() {
+    let mut session = open(&MemDisk::new()).unwrap().session();
+    let lengths = ["w", "x", "y", "z"].map(|text| format!("length(string_agg(repeat('{text}', 1500), '') OVER ())"));
+    let sql = format!("SET work_mem = '1MB'; SELECT {} FROM generate_series(1, 100)", lengths.join(" + "));
+    assert_eq!(value(&mut session, &sql), "600000");
+}
