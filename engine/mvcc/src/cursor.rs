@@ -151,21 +151,24 @@ impl<'a, S: Storage> Visible<'a, S> {
                 return Ok(None);
             };
             let (key, newest) = take_key(block, &mut self.rest, self.reverse, self.reader.at, self.parts.as_deref())?;
-            if self.rest.is_empty() && self.goes_on {
+            let is_cut = self.rest.is_empty() && self.goes_on;
+            if newest.is_some() && !is_cut {
+                return Ok(newest);
+            }
+            unseen += 1;
+            let mut last = None;
+            if unseen == RUN.get() {
+                key.user_key_into(last.insert(Vec::new()))?;
+            }
+            if is_cut {
                 let key = VersionKey::of_stem(key.stem().to_vec(), self.reader.at, false);
                 if let Some(position) = self.look_up(&key)? {
                     return Ok(Some(position));
                 }
-            } else if newest.is_some() {
-                return Ok(newest);
-            } else {
-                unseen += 1;
-                if unseen == RUN.get() {
-                    let mut last = Vec::new();
-                    key.user_key_into(&mut last)?;
-                    self.skip_vacant([first.get_or_insert_with(|| last.clone()), &last]);
-                    unseen = 0;
-                }
+            }
+            if let Some(last) = last {
+                self.skip_vacant([first.get_or_insert_with(|| last.clone()), &last]);
+                unseen = 0;
             }
         }
     }
