@@ -274,19 +274,15 @@ pub trait Transaction {
     fn can_spill(&self) -> bool {
         false
     }
-    /// The present figures of the storage, if the transaction runs on one.
-    fn storage(&self) -> Result<Option<storage::Report>, Error> {
-        Ok(None)
-    }
+    /// The present figures of the storage.
+    fn storage(&self) -> Result<storage::Report, Error>;
     /// `None` if the transaction runs on no store.
     #[doc(hidden)]
     fn occupancy(&self) -> Option<&dyn Occupancy> {
         None
     }
     /// The present counters of the storage, if the transaction runs on an LSM tree.
-    fn lsm_use(&self) -> Option<storage::LsmUse> {
-        None
-    }
+    fn lsm_use(&self) -> Option<storage::LsmUse>;
     /// What earlier statements have noted for later ones and for the commit. A rollback removes notes like writes.
     fn notes(&self) -> Cow<'_, [Vec<u8>]> {
         Cow::Borrowed(&[])
@@ -306,10 +302,8 @@ pub trait Transaction {
     fn collected(&self) -> usize {
         0
     }
-    /// The latest value of a key without versions, if the transaction runs on a store.
-    fn meta(&self, _key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        Ok(None)
-    }
+    /// The latest value of a key without versions, such as the state of a sequence.
+    fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
     /// The latest state, if the transaction reads the past ([`Txn::in_the_past`]).
     fn present(&self) -> Option<&dyn Present> {
         None

@@ -230,7 +230,7 @@ impl Transaction for Handle<'_> {
         self.overlay.base.lsm_use()
     }
 
-    fn storage(&self) -> Result<Option<Report>, Error> {
+    fn storage(&self) -> Result<Report, Error> {
         self.overlay.base.storage()
     }
 

@@ -13,7 +13,7 @@ use super::checks::reading::ReadCheck;
 use super::reader::Reader;
 use super::view::Merge;
 use super::{Change, Claims, Error, Isolation, Read, RowNumber, Savepoint, Scan, Transaction, Txn};
-use engine_storage::{KeyRange, Storage, is_empty_range};
+use engine_storage::{KeyRange, LsmUse, Report, Storage, is_empty_range};
 
 /// The state of a transaction's writes at a savepoint. While it is in use, the transaction must not roll back beyond
 /// the savepoint.
@@ -164,6 +164,18 @@ impl<S: Storage> Transaction for PastView<'_, S> {
 
     fn pause(&self) {
         self.reader.pause();
+    }
+
+    fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.reader.with(|store| store.get_meta(key))
+    }
+
+    fn storage(&self) -> Result<Report, Error> {
+        Ok(self.reader.with(|store| Report::of(store.storage()))?)
+    }
+
+    fn lsm_use(&self) -> Option<LsmUse> {
+        self.reader.with(|store| store.storage().lsm_use())
     }
 
     fn occupancy(&self) -> Option<&dyn super::Occupancy> {

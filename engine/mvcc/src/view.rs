@@ -242,8 +242,8 @@ impl<S: Storage> Transaction for View<'_, S> {
         self.reader.with(|store| store.storage().lsm_use())
     }
 
-    fn storage(&self) -> Result<Option<Report>, Error> {
-        Ok(Some(self.reader.with(|store| Report::of(store.storage()))?))
+    fn storage(&self) -> Result<Report, Error> {
+        Ok(self.reader.with(|store| Report::of(store.storage()))?)
     }
 
     #[inline(never)]

@@ -208,7 +208,7 @@ impl<'a> Catalog<'a> {
 
     /// The figures of the storage, each with its name.
     pub(crate) fn storage(&self) -> Result<Vec<(String, String)>> {
-        let mut rows = self.txn.storage()?.map(|report| report.rows()).unwrap_or_default();
+        let mut rows = self.txn.storage()?.rows();
         rows.extend(self.txn.lsm_use().into_iter().flat_map(engine_storage::LsmUse::rows));
         Ok(rows)
     }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use crate::error::Failure;
 use engine_mvcc::{Error, Isolation, Past, Read, RowNumber, Savepoint, Scan, Transaction};
-use engine_storage::KeyRange;
+use engine_storage::{KeyRange, LsmUse, Report};
 
 /// A check gives up after about so many short pairs.
 pub(crate) const MAX_OBSERVED: usize = 2048;
@@ -80,6 +80,18 @@ impl Transaction for Observer<'_> {
 
     fn snapshot_position(&self) -> Option<engine_mvcc::Version> {
         self.txn.snapshot_position()
+    }
+
+    fn meta(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.charge(4, self.txn.meta(key))
+    }
+
+    fn storage(&self) -> Result<Report, Error> {
+        self.charge(4, self.txn.storage())
+    }
+
+    fn lsm_use(&self) -> Option<LsmUse> {
+        self.txn.lsm_use()
     }
 
     fn modes(&self) -> (Isolation, bool) {
