@@ -26,10 +26,11 @@ pub(crate) fn load(load: &Load, writing: &mut Writing<'_>) -> Result<u64> {
     let part_size = if writing.is_watched() { load.width() } else { values.len().max(1) };
     let (mut done, mut count) = (0, 0);
     for part in values.chunks(part_size) {
-        let rows: Vec<Row> = writing.read(|context| {
+        let compute = |context: &Context<'_>| -> Result<Vec<Row>> {
             let given = part.chunks(load.width()).zip(done..);
             given.map(|(given, row)| complete(load, given, line_of(row), context)).collect()
-        })?;
+        };
+        let (rows, _ahead) = writing.read_ahead(compute, |rows| rows.len() > 1)?;
         for row in rows {
             count += write(&load.target, row, writing).map_err(|failure| at(failure, load, line_of(done), None))?;
             done += 1;

@@ -32,7 +32,7 @@ pub(crate) fn merge(merge: &Merge, writing: &mut Writing<'_>) -> Result<u64> {
         return writing.with_rows(table, source, |writing, rows| rows.map(|row| actions.write(row?, writing)).sum());
     }
     // All old keys go before the first new one comes, so rows in a file need several passes.
-    let (parts, mut seen) = (writing.collect(table, source)?, Seen::keys(writing));
+    let ((parts, _ahead), mut seen) = (writing.collect(table, source)?, Seen::keys(writing));
     let is_in_file = parts.again().is_some();
     for row in parts.again().into_iter().flat_map(Spool::rows) {
         actions.meet(&row?, &mut seen)?;

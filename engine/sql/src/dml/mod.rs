@@ -334,7 +334,7 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
     if writing.is_interleaved() {
         return row_by_row(target, source, Some(columns), returning.as_ref(), writing);
     }
-    let parts = writing.collect(&target.table, source)?;
+    let (parts, _ahead) = writing.collect(&target.table, source)?;
     let mut returned = Returned::new(returning.as_ref(), writing);
     // All old keys go before the first new one comes, so several parts need two passes.
     let first_pass = parts.again();
@@ -402,7 +402,7 @@ pub(crate) fn delete(delete: &Delete, writing: &mut Writing<'_>) -> Result<Writt
         return row_by_row(target, source, None, returning.as_ref(), writing);
     }
     let width = target.table.columns.len();
-    let parts = writing.collect(&target.table, source)?;
+    let (parts, _ahead) = writing.collect(&target.table, source)?;
     let mut returned = Returned::new(returning.as_ref(), writing);
     let mut count = 0;
     let mut seen = Seen::of(source, writing);

@@ -27,6 +27,7 @@ use crate::locking::{claim_row, claim_table, skip_row};
 use crate::memory::Reservation;
 use crate::schema::{Event, Index, Row, RowKey, Table};
 use crate::settings::Variables;
+use crate::settings::inputs::Ahead;
 use crate::types::{Dialect, Value};
 use engine_mvcc::locks::Mode;
 use engine_mvcc::{self as mvcc, Past, Read, Savepoint, Transaction};
@@ -150,9 +151,22 @@ impl<'a> Writing<'a> {
     }
 
     /// Reads the rows for a write to a table.
-    pub(super) fn collect(&self, table: &Table, node: &Node) -> Result<Spool> {
+    pub(super) fn collect(&self, table: &Table, node: &Node) -> Result<(Spool, Option<Ahead<'a>>)> {
         claim_table(self.txn, table, Mode::RowExclusive);
-        self.read(|context| Spool::of(node, context))
+        self.read_ahead(|context| Spool::of(node, context), Spool::may_have_several)
+    }
+
+    /// Like [`Writing::read`], for rows that are all computed before the first is written. Keep the second result until the last is.
+    pub(super) fn read_ahead<T>(
+        &self,
+        f: impl FnOnce(&executor::Context<'_>) -> Result<T>,
+        are_several: impl FnOnce(&T) -> bool,
+    ) -> Result<(T, Option<Ahead<'a>>)> {
+        let mark =
+            self.environment.variables.and_then(Variables::inputs).map(|inputs| (inputs, inputs.sequence_changes()));
+        let rows = self.read(f)?;
+        let ahead = mark.filter(|_| are_several(&rows)).and_then(|(inputs, mark)| inputs.ahead_since(mark));
+        Ok((rows, ahead))
     }
 
     /// Lets `write` take the rows for a table one by one. A watched statement computes each row only when it is taken.
@@ -163,8 +177,8 @@ impl<'a> Writing<'a> {
         write: impl FnOnce(&mut Self, &mut dyn Iterator<Item = Result<Row>>) -> Result<T>,
     ) -> Result<T> {
         let Some((reader, start)) = self.reader.zip(self.start) else {
-            let mut rows = self.collect(table, node)?.rows();
-            return write(self, &mut rows);
+            let (rows, _ahead) = self.collect(table, node)?;
+            return write(self, &mut rows.rows());
         };
         claim_table(self.txn, table, Mode::RowExclusive);
         let (mut start, params, environment) = (Past::at(start), self.params.clone(), self.environment);

@@ -54,6 +54,10 @@ impl Spool {
         Ok(Self::in_file(Rc::new(writer.finish()?), node.width()))
     }
 
+    pub fn may_have_several(&self) -> bool {
+        !matches!(&self.0, Place::Memory(Some(rows)) if rows.len() < 2)
+    }
+
     /// Like [`Spool::of`], for rows that no plan returns.
     pub fn of_rows(
         mut source: impl Iterator<Item = Result<Row, Failure>>,

@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 
+pub(crate) use self::sequences::Ahead;
 use self::sequences::Sequences;
 use crate::cache::QueryCaches;
 use crate::cache::usage::{Ledger, StatementEnd};

@@ -18,6 +18,7 @@
 //! stores when the result stands, and before the commit.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::Inputs;
@@ -59,6 +60,20 @@ struct Statement {
     renewals: u8,
     /// Whether a result with its values has left, perhaps as an attempt to commit that is still under way.
     is_exposed: bool,
+    /// How often any run has changed the `currval` of any sequence.
+    changes: usize,
+    /// See [`Ahead`].
+    ahead: Vec<Range<usize>>,
+}
+
+/// Lasts while a write handles rows whose values it has drawn beforehand. `currval` would then give each row the value of the last
+/// one, where PostgreSQL gives each its own. So it is refused.
+pub(crate) struct Ahead<'a>(&'a Inputs);
+
+impl Drop for Ahead<'_> {
+    fn drop(&mut self) {
+        self.0.draws.write().sequences.statement.ahead.pop();
+    }
 }
 
 /// The calls of one sequence, which are numbered from 0.
@@ -83,7 +98,8 @@ enum Entry {
 struct Run {
     /// How many calls of the journal it has made.
     calls: usize,
-    current: Option<i64>,
+    /// The result of `currval`, with its number among the [`Statement::changes`].
+    current: Option<(i64, usize)>,
     deferred: Option<(Sequence, Position)>,
 }
 
@@ -188,7 +204,7 @@ impl Sequences {
         let Statement { journals, last, .. } = std::mem::take(&mut self.statement);
         self.last = last.or(self.last.take());
         for (instance, journal) in journals {
-            self.current.extend(journal.run.current.map(|value| (instance, value)));
+            self.current.extend(journal.run.current.map(|(value, _)| (instance, value)));
         }
     }
 
@@ -251,7 +267,8 @@ impl Inputs {
                 journal.run.calls += 1;
                 value
             };
-            (journal.run.current, statement.last) = (Some(value), Some(sequence));
+            (journal.run.current, statement.last) = (Some((value, statement.changes)), Some(sequence));
+            statement.changes += 1;
             Ok(value)
         })
     }
@@ -280,7 +297,8 @@ impl Inputs {
                 draws.wanted = Some(Wanted { sequence, position: Some(to), used: calls });
                 return Err(stop().into());
             }
-            journal.run.current = to.is_used.then_some(last).or(journal.run.current);
+            journal.run.current = to.is_used.then_some((last, statement.changes)).or(journal.run.current);
+            statement.changes += 1;
             Ok(last)
         })
     }
@@ -315,8 +333,26 @@ impl Inputs {
     /// `currval`.
     pub(crate) fn current_value(&self, Sequence { instance, .. }: &Sequence) -> Result<i64, Error> {
         let Sequences { current, statement, .. } = &self.draws.read().sequences;
-        let of_statement = statement.journals.get(instance).and_then(|journal| journal.run.current);
-        of_statement.or_else(|| current.get(instance).copied()).ok_or_else(unused)
+        match statement.journals.get(instance).and_then(|journal| journal.run.current) {
+            None => current.get(instance).copied().ok_or_else(unused),
+            Some((_, change)) if statement.ahead.iter().any(|ahead| ahead.contains(&change)) => Err(
+                Error::unsupported("currval or lastval for one of several rows that a statement has drawn values for")
+                    .with_hint("read the column instead, as in RETURNING id or NEW.id"),
+            ),
+            Some((value, _)) => Ok(value),
+        }
+    }
+
+    /// A mark for [`Inputs::ahead_since`].
+    pub(crate) fn sequence_changes(&self) -> usize {
+        if self.has_drawn() { self.draws.read().sequences.statement.changes } else { 0 }
+    }
+
+    /// Says that the values since a mark belong to several rows, none of which is written yet. `None` if there are no such values.
+    pub(crate) fn ahead_since(&self, mark: usize) -> Option<Ahead<'_>> {
+        let changes = Some(mark..self.sequence_changes()).filter(|changes| !changes.is_empty())?;
+        self.draws.write().sequences.statement.ahead.push(changes);
+        Some(Ahead(self))
     }
 
     /// For DISCARD ALL. Returns whether earlier statements had left any values.
