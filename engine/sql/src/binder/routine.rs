@@ -16,7 +16,7 @@ use crate::error::{Error, SqlState, fail};
 use crate::functions::Function;
 use crate::functions::routine::Called;
 use crate::names::QualifiedName;
-use crate::schema::{Declared, Modifiers, ParameterMode, Privilege, Routine, Type};
+use crate::schema::{Declared, Modifiers, ParameterMode, Routine, Type};
 use crate::syntax::ast::{self, IN_FROM, Item, NAMED_ARGUMENT, Name};
 use crate::syntax::parse_expression;
 use crate::types::{DataType, Value};
@@ -163,7 +163,7 @@ impl Binder<'_> {
             let error = Error::new(SqlState::AMBIGUOUS_FUNCTION, format!("several overloads of {} fit", call.name));
             return Err(error.with_hint("use CAST").into());
         }
-        self.catalog.require(Privilege::Execute, routine.id, &name)?;
+        self.catalog.require_execute(routine.id, &name)?;
         self.choose_routine(call.position, &call.name, routine.id, fit.conversions.clone());
         let (given, args) = (args, self.arguments(&routine, &fit, args)?);
         let outputs = routine.arguments().enumerate().filter(|(_, parameter)| parameter.mode.is_output());

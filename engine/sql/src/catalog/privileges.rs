@@ -368,6 +368,14 @@ impl Catalog<'_> {
         ))
     }
 
+    /// As in PostgreSQL, a view lends its owner's rights on tables, but not those on routines.
+    pub fn require_execute(&self, id: u32, name: &QualifiedName) -> Result<()> {
+        let deputy = self.deputy.take();
+        let permitted = self.require(Privilege::Execute, id, name);
+        self.deputy.replace(deputy);
+        permitted
+    }
+
     /// For a new column or parameter with a type, perhaps through a domain. As in PostgreSQL, values of a type need no privilege.
     pub fn require_type(&self, datatype: DataType, domain: Option<&QualifiedName>) -> Result<()> {
         let (id, name) = match (domain, datatype.element()) {
