@@ -16,6 +16,7 @@
 //! | --- | --- | --- |
 //! | a view or routine that was replaced since | unless the user owns it | always |
 //! | a table that has lost a column since | unless the user owns it | always |
+//! | a view or SECURITY DEFINER routine whose table or column was renamed since | unless the user owns the table | the same |
 //! | a SECURITY DEFINER routine, or a materialized view | unless the user owns it | |
 //! | a view that lends rights | unless it judges each row by itself, in a table that still has its names | |
 //! | a system table | if an object of another owner in it has changed since | |
@@ -224,9 +225,10 @@ impl Catalog<'_> {
         if age == Age::Past && self.view.get().is_some() && self.row_security_for(&user, table)?.is_some() {
             self.is_lent.set(true);
         }
-        // Today's text of the view could be the old one, and mean other data.
-        if !has_its_names && self.view.get().is_some() && !self.owns(&user, table.id)? {
-            return refusal("a view reads it, and it or one of its columns has been renamed since");
+        // Today's text of the view or routine could be the old one, and mean other data.
+        let is_in_definer = self.variables.is_some_and(|variables| variables.lookup().definer.is_some());
+        if !has_its_names && (self.view.get().is_some() || is_in_definer) && !self.owns(&user, table.id)? {
+            return refusal("code of its owner reads it, and it or one of its columns has been renamed since");
         }
         Ok(())
     }
