@@ -59,7 +59,7 @@ impl Binder<'_> {
         }
         let given: Option<Vec<Declared>> = args.iter().map(|arg| arg.argument().map(Declared::Plain)).collect();
         let Some(given) = given else { return Ok(None) };
-        for schema in self.catalog.searched_for_routines() {
+        for schema in self.catalog.searched_for_routines()? {
             let routines = self.routines(&QualifiedName::of_routine(&schema, &call.name))?;
             if routines.iter().any(|routine| routine.signature().eq(&given)) {
                 return self.spelled_routine(&ast::Call { schema: Some(schema), ..call.clone() }, args);

@@ -115,7 +115,7 @@ impl Binder<'_> {
         if earlier.is_empty() && built_in.is_some_and(is_perfect) {
             return Ok(None);
         }
-        for schema in self.catalog.searched_for_routines() {
+        for schema in self.catalog.searched_for_routines()? {
             for routine in self.routines(&QualifiedName::of_routine(&schema, &call.name))? {
                 let rank = self.rank_of_routine(&routine, call, args)?;
                 if rank > built_in || rank.is_some() && rank == built_in && earlier.contains(&schema) {
@@ -128,7 +128,7 @@ impl Binder<'_> {
 
     /// Whether a schema of the search path has a routine with this name.
     pub(super) fn has_routine(&self, name: &str) -> Result<bool> {
-        for schema in self.catalog.searched_for_routines() {
+        for schema in self.catalog.searched_for_routines()? {
             if !self.routines(&QualifiedName::of_routine(&schema, name))?.is_empty() {
                 return Ok(true);
             }

@@ -133,7 +133,7 @@ impl Binder<'_> {
 
     /// The first schema of the search path that has the cheapest overload. `None` if there is no choice, or nothing fits.
     fn best_schema(&self, call: &ast::Call, args: &[Typed]) -> Result<Option<String>> {
-        let schemas = self.catalog.searched_for_routines();
+        let schemas = self.catalog.searched_for_routines()?;
         if call.schema.is_some() || schemas.len() < 2 {
             return Ok(None);
         }

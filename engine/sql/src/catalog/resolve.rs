@@ -50,8 +50,8 @@ impl Catalog<'_> {
     }
 
     /// The schemas in which tables and types are looked for. The temporary one is first, unless the path has a place for it.
-    pub fn searched(&self) -> Vec<String> {
-        self.with_temporary(self.path())
+    pub fn searched(&self) -> Result<Vec<String>> {
+        self.usable(self.with_temporary(self.path()))
     }
 
     /// Puts the schema of the session's temporary tables in the place of `pg_temp`, or else in front.
@@ -66,8 +66,8 @@ impl Catalog<'_> {
     }
 
     /// A temporary routine is found only with its schema.
-    pub fn searched_for_routines(&self) -> Vec<String> {
-        self.path().into_iter().filter(|schema| schema != TEMPORARY).collect()
+    pub fn searched_for_routines(&self) -> Result<Vec<String>> {
+        self.usable(self.path().into_iter().filter(|schema| schema != TEMPORARY).collect())
     }
 
     /// The schemas that the search path names before `pg_catalog`. Without a place for it, that comes first.
@@ -108,9 +108,23 @@ impl Catalog<'_> {
         Some(format!("{TEMPORARY}_{}", self.variables?.temporary()?))
     }
 
-    /// The schemas of the search path that exist.
+    /// Leaves out the schemas on which the user lacks USAGE. As in PostgreSQL, a search passes them.
+    fn usable(&self, schemas: Vec<String>) -> Result<Vec<String>> {
+        if self.is_in_stored.get() || self.is_superuser()? {
+            return Ok(schemas);
+        }
+        let (user, mut usable) = (self.user()?, Vec::new());
+        for schema in schemas {
+            if self.schema(&schema)?.map_or(Ok(true), |id| self.permits(&user, Privilege::Usage, id))? {
+                usable.push(schema);
+            }
+        }
+        Ok(usable)
+    }
+
+    /// The schemas of the search path that exist, and that the user may use.
     pub fn schemas(&self) -> Result<Vec<String>> {
-        self.path()
+        self.usable(self.path())?
             .into_iter()
             .filter_map(|schema| self.schema(&schema).map(|id| id.map(|_| schema)).transpose())
             .collect()
@@ -126,7 +140,7 @@ impl Catalog<'_> {
             path = self.with_temporary(path);
         }
         let (temporary, mut existing) = (self.temporary(), Vec::new());
-        for schema in path {
+        for schema in self.usable(path)? {
             if names::is_system(&schema) || temporary.as_ref() == Some(&schema) || self.schema(&schema)?.is_some() {
                 existing.push(schema);
             }
@@ -176,8 +190,8 @@ impl Catalog<'_> {
         let schemas = match name.schema.as_deref() {
             Some(TEMPORARY) => self.temporary().into_iter().collect(),
             Some(schema) => vec![schema.into()],
-            None if wanted.is_routine() => self.searched_for_routines(),
-            None => self.searched(),
+            None if wanted.is_routine() => self.searched_for_routines()?,
+            None => self.searched()?,
         };
         let mut schema = schemas.last().map_or(CATALOG, String::as_str);
         for earlier in &schemas[..schemas.len().saturating_sub(1)] {
@@ -186,7 +200,8 @@ impl Catalog<'_> {
                 break;
             }
         }
-        if !self.is_in_stored.get()
+        if name.schema.is_some()
+            && !self.is_in_stored.get()
             && !self.is_superuser()?
             && let Some(id) = self.schema(schema)?
         {
@@ -208,9 +223,9 @@ impl Catalog<'_> {
         }
     }
 
-    /// The schema for new objects: the first of the path that exists, or `pg_temp`.
+    /// The schema for new objects: the first of the path that exists and is usable, or `pg_temp`.
     fn default_schema(&self) -> Result<Option<String>> {
-        for schema in self.path() {
+        for schema in self.usable(self.path())? {
             if schema == TEMPORARY || self.schema(&schema)?.is_some() {
                 return Ok(Some(schema));
             }
@@ -231,7 +246,10 @@ impl Catalog<'_> {
             }
             Some(schema) => schema,
             None => {
-                let error = Error::new(SqlState::INVALID_SCHEMA_NAME, "no schema of the search path exists");
+                let error = Error::new(
+                    SqlState::INVALID_SCHEMA_NAME,
+                    "the search path has no schema that exists and may be used",
+                );
                 return Err(error.with_hint("name a schema, or set search_path").into());
             }
         };

@@ -184,7 +184,7 @@ impl Listing {
     ) -> Result<Self> {
         let session = Self {
             // The catalog may be within a view, whose names do not use the search path.
-            path: Catalog::of_session(catalog.txn(), catalog.variables()).searched(),
+            path: Catalog::of_session(catalog.txn(), catalog.variables()).searched()?,
             temporary: catalog.temporary(),
             roles: catalog.roles()?,
             session_defaults: catalog.all_session_defaults()?,
