@@ -223,6 +223,9 @@ impl Change<'_> {
             }
             claim_table(self.txn, table, Mode::AccessExclusive);
             if truncate.restarts {
+                for sequence in self.catalog().owned(table, None)? {
+                    self.check_access(&sequence.name, None)?;
+                }
                 self.alter_owned(table, None, &[ast::SequenceOption::Restart(None)])?;
             }
         }
