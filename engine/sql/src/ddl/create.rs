@@ -130,8 +130,8 @@ impl Change<'_> {
         Ok(())
     }
 
-    /// Rejects an invalid default when it is defined, instead of at the first INSERT. It runs without the session, so it
-    /// draws no value of a sequence.
+    /// Rejects an invalid default when it is defined, instead of at the first INSERT. A volatile default is only bound, because
+    /// running it could take a lock or write.
     pub(super) fn check_default(&self, table: &Table, position: usize, default: &ast::Expr) -> Result<()> {
         let name = &table.columns[position].name;
         let explain = |failure| match failure {
@@ -142,6 +142,9 @@ impl Change<'_> {
             failure @ super::Failure::Storage(_) => failure,
         };
         let expr = self.bind(|binder| binder.default(table, position, default)).map_err(explain)?;
+        if expr.has_effects() {
+            return Ok(());
+        }
         match executor::evaluate(&expr, &[], &executor::Context::new(&*self.txn, &[])) {
             Err(failure) if failure.is(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE) => Ok(()),
             result => result.map(drop).map_err(explain),
