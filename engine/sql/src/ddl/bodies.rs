@@ -105,11 +105,16 @@ impl Change<'_> {
     }
 
     /// Fails if a change has broken a body or changed its meaning. `cascades` drops the routine instead.
-    pub(super) fn keep_readers(&mut self, before: &[Reader], cascades: bool) -> Result<()> {
+    pub(super) fn keep_readers(
+        &mut self,
+        before: &[Reader],
+        is_same: fn(&Outline, &Outline) -> bool,
+        cascades: bool,
+    ) -> Result<()> {
         for reader in before {
             let Some(routine) = self.overload_with_id(&reader.name, reader.id)? else { continue };
             let now = self.outline(&routine.body, Site::of_body(&reader.name, &routine))?;
-            if now.is_some_and(|now| now.is_like(&reader.outline) && now.has_types_of(&reader.outline)) {
+            if now.is_some_and(|now| is_same(&reader.outline, &now) && now.has_types_of(&reader.outline)) {
                 continue;
             }
             if !cascades {

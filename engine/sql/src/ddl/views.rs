@@ -118,14 +118,16 @@ impl Change<'_> {
 
     /// Fails if the new query of a view gives another meaning to what reads it. The types of other views follow it.
     pub(super) fn keep_readers_of_view(&mut self, view: &QualifiedName, before: &Meanings) -> Result<()> {
-        self.keep_readers(&before.bodies, false)?;
-        self.keep_views(view, before, |old, now| old.routines == now.routines, false)
+        // The rest of an outline includes the query of the view, which is meant to change.
+        let has_same_calls = |old: &Outline, now: &Outline| old.routines == now.routines;
+        self.keep_readers(&before.bodies, has_same_calls, false)?;
+        self.keep_views(view, before, has_same_calls, false)
     }
 
     /// Like [`Change::check_views`], also for views, policies and bodies whose meanings have changed.
     pub(super) fn keep_meanings(&mut self, table: &QualifiedName, before: &Meanings, cascades: bool) -> Result<()> {
         self.keep_conditions(&before.conditions, cascades)?;
-        self.keep_readers(&before.bodies, cascades)?;
+        self.keep_readers(&before.bodies, Outline::is_like, cascades)?;
         if before.views.is_empty() {
             return Ok(());
         }
