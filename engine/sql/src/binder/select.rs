@@ -359,6 +359,11 @@ fn name_of(expr: &ast::Expr, datatype: Option<DataType>) -> String {
                 call.name.clone()
             }
             ast::Expr::Cast(inner, to) if let Some(datatype) = datatype => {
+                // Of several casts, the last one names the column.
+                let mut inner = inner;
+                while let ast::Expr::Cast(within, _) = &**inner {
+                    inner = within;
+                }
                 match (name_of(inner, Some(datatype)), &to.base) {
                     (name, _) if name != "?column?" && name != "case" => name,
                     (_, ast::BaseType::Named(name)) => name.name.clone(),

@@ -212,8 +212,11 @@ impl Change<'_> {
     /// Fails if an object has the name.
     fn must_be_free(&self, name: &QualifiedName) -> Result<()> {
         let Some(what) = self.object(name)?.as_ref().map(Object::kind) else { return Ok(()) };
-        let state =
-            if matches!(what, "type" | "domain") { SqlState::DUPLICATE_OBJECT } else { SqlState::DUPLICATE_TABLE };
+        let state = match what {
+            "type" | "domain" => SqlState::DUPLICATE_OBJECT,
+            "function" => SqlState::DUPLICATE_FUNCTION,
+            _ => SqlState::DUPLICATE_TABLE,
+        };
         Err(Error::new(state, format!("{what} {name:?} already exists")).into())
     }
 

@@ -17,7 +17,11 @@ use engine_mvcc::Read;
 
 pub(super) fn missing(kind: &str, name: &ast::Name) -> Failure {
     let kind = kind.rsplit(' ').next().unwrap_or(kind).to_lowercase();
-    let state = if kind == "sequence" { SqlState::UNDEFINED_TABLE } else { SqlState::UNDEFINED_OBJECT };
+    let state = match &*kind {
+        "sequence" | "view" | "index" => SqlState::UNDEFINED_TABLE,
+        "function" | "procedure" | "routine" => SqlState::UNDEFINED_FUNCTION,
+        _ => SqlState::UNDEFINED_OBJECT,
+    };
     Error::new(state, format!("there is no {kind} {:?}", name.resolved())).at(name.position.0).into()
 }
 
