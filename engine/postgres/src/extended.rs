@@ -393,7 +393,10 @@ impl Conversation<'_> {
             let size = portal.size();
             portal.memory.force(size);
         }
-        self.portals.insert(name, portal);
+        // The portal of a COMMIT or ROLLBACK ends with its transaction, like all others.
+        if !matches!(portal.command, Command::Statement(Statement { kind: Kind::Commit | Kind::Rollback, .. })) {
+            self.portals.insert(name, portal);
+        }
         result
     }
 
@@ -416,7 +419,7 @@ impl Conversation<'_> {
     /// Runs a portal, or continues to send its rows.
     async fn run_portal(&mut self, portal: &mut Portal, most: usize) -> Result<(), Failure> {
         let Portal { text, command, params, known, formats, results, done, .. } = portal;
-        if std::mem::replace(done, true) {
+        if std::mem::replace(done, !matches!(command, Command::Empty)) {
             return Err(Report::error(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the portal has run already").into());
         }
         if results.is_some() {

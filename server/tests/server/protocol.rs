@@ -323,6 +323,31 @@ fn a_portal_gives_its_rows_in_portions() {
     // A portal ends with its transaction.
     assert_eq!(raw.ask(&messages![query("ROLLBACK"), execute("p", 2), Sync::new()]), "[ROLLBACK] Idle");
     assert_eq!(raw.ask(&[]), "ERROR:34000 Idle");
+    // So does the portal that ends the transaction. That of an empty statement never ends by itself.
+    raw.ask(&messages![query("BEGIN")]);
+    let commit = messages![parse("", "COMMIT"), bind("p", &[], &[]), execute("p", 0)];
+    let empty = messages![parse("", ""), bind("p", &[], &[]), execute("p", 0), execute("p", 0), Sync::new()];
+    assert_eq!(
+        raw.ask(&[commit, empty].concat()),
+        "ParseComplete BindComplete [COMMIT] ParseComplete BindComplete EmptyQueryResponse EmptyQueryResponse Idle"
+    );
+}
+
+#[test]
+fn currval_is_refused_for_a_row_whose_successors_have_drawn_already() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    raw.value("CREATE TABLE t (id serial, v bigint); CREATE TABLE u (LIKE t INCLUDING DEFAULTS)");
+    raw.value("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.v := lastval(); RETURN NEW; END'");
+    raw.value("CREATE TRIGGER f BEFORE INSERT ON u FOR EACH ROW EXECUTE FUNCTION f()");
+    assert_eq!(raw.value("INSERT INTO u (v) VALUES (0) RETURNING v"), "1");
+    for sql in [
+        "INSERT INTO t (v) VALUES (0), (0) RETURNING currval('t_id_seq')",
+        "INSERT INTO u (v) SELECT generate_series(1, 2)",
+        "INSERT INTO t (v) VALUES (0), (0); UPDATE t SET id = DEFAULT RETURNING lastval()",
+    ] {
+        assert_eq!(raw.value(sql), "0A000", "{sql}");
+    }
 }
 
 #[test]
@@ -596,8 +621,10 @@ fn a_kept_snapshot_does_not_open_definitions_that_have_been_replaced() {
     );
     owner.value("CREATE VIEW v AS SELECT b FROM t; CREATE TABLE w AS TABLE t; GRANT SELECT ON u, v, w TO guest");
     owner.value("CREATE FUNCTION peek() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT b FROM t'");
+    owner.value("CREATE TABLE x AS TABLE t; CREATE FUNCTION lent() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT b FROM x'");
     let mut guest = Raw::with(&server, &[("user", "guest")]);
     for (sql, change) in [
+        ("SELECT lent()", "ALTER TABLE x RENAME b TO secret; ALTER TABLE x RENAME a TO b"),
         ("TABLE v", "CREATE OR REPLACE VIEW v AS SELECT a AS b FROM t"),
         ("SELECT peek()", "CREATE OR REPLACE FUNCTION peek() RETURNS int LANGUAGE sql AS 'SELECT 1'"),
         ("SELECT b FROM u", "ALTER TABLE u DROP b"),
