@@ -6,7 +6,6 @@
 //! do not know the outcome of some calls. The description of each module says what it assumes about the database.
 
 #![warn(missing_docs)]
-#![cfg_attr(not(feature = "command"), allow(dead_code, unused_imports, reason = "much serves only the command line"))]
 
 pub mod bank;
 mod budget;

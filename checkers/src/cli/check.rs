@@ -332,9 +332,11 @@ fn draw(arguments: &CheckArguments, checked: &Checked) -> anyhow::Result<()> {
     let nothing = |out: &Path| eprintln!("no violation to draw: {} was not written", out.display());
     if let Some(out) = &arguments.svg {
         match &checked.about {
-            Judgements::Objects(objects, judged) => files::write(out, svg::timeline(objects, judged).as_bytes())?,
+            Judgements::Objects(objects, judged) => {
+                files::write(out, svg::document::timeline(objects, judged).as_bytes())?
+            }
             Judgements::Transactions(history, judgement) => match judgement.anomalies.first() {
-                Some(anomaly) => files::write(out, svg::anomaly(history, anomaly).as_bytes())?,
+                Some(anomaly) => files::write(out, svg::document::anomaly(history, anomaly).as_bytes())?,
                 None => nothing(out),
             },
         }

@@ -4,6 +4,7 @@
 //! one self-contained HTML file, and `svg` and `dot` draw pictures. This module only describes verdicts. The
 //! exception is [`PositionsReport::of`], which runs the checker of positions.
 
+#[cfg(feature = "command")]
 pub(crate) mod dot;
 pub mod frame;
 mod objects;
@@ -19,9 +20,11 @@ pub use positions::PositionsReport;
 pub use transactions::{LevelReport, TransactionsReport, default_levels, report as transactions};
 
 /// The JSON schema of the output of `checkers check --json`.
+#[cfg(feature = "command")]
 pub(crate) const RESULT_SCHEMA: &str = include_str!("../../schema/result.schema.json");
 
 /// The JSON schema of the output of `checkers stream --json`.
+#[cfg(feature = "command")]
 pub(crate) const STREAM_SCHEMA: &str = include_str!("../../schema/stream.schema.json");
 
 /// The verdict on one question. The variants are in ascending severity, so the overall verdict is the maximum.

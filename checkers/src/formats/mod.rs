@@ -30,23 +30,28 @@ mod write_jsonl;
 
 use serde::Serialize;
 
+#[cfg(feature = "command")]
 pub(crate) use models::judge_until;
 pub use models::{Decided, Judged, Stuck, judge, registers};
 pub use objects::{Call, Kind, ModelName, Objects};
 pub(crate) use reading::key_text;
 pub use reading::{Pairs, ReadOptions, Reading};
 pub use stream::{Stream, values};
+#[cfg(feature = "command")]
 pub(crate) use stream::{is_blank, is_by_line};
 pub(crate) use text::decode;
+#[cfg(feature = "command")]
 pub(crate) use write_jsonl::event;
 
 use crate::history::{History, HistoryError, Micro};
 use crate::workloads;
 
 /// The JSON schema of a line of a history of transactions.
+#[cfg(feature = "command")]
 pub(crate) const TRANSACTIONS_SCHEMA: &str = include_str!("../../schema/transactions.schema.json");
 
 /// The JSON schema of a line of a history of operations.
+#[cfg(feature = "command")]
 pub(crate) const OPERATIONS_SCHEMA: &str = include_str!("../../schema/operations.schema.json");
 
 /// The syntax of a history file.

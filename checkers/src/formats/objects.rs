@@ -161,6 +161,7 @@ impl ModelName {
         }
     }
 
+    #[cfg(feature = "command")]
     pub(crate) fn describe(self) -> &'static str {
         match self {
             Self::Register => "one value",

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use encoding_rs::{Encoding, UTF_8};
 
 use super::assemble::{Draft, Vocabulary};
-use super::json::{self, Values};
+use super::json::Values;
 use super::jsonl::{TransactionEvent, transaction_event};
 use super::times::Clock;
 use super::{shortened, text, wrong};
@@ -76,15 +76,17 @@ impl Ids {
 }
 
 /// Whether a source that begins with `start` can be read line by line. All others must be read whole, see [`values`].
+#[cfg(feature = "command")]
 pub fn is_by_line(start: &[u8]) -> bool {
     // `start` may end within a character. Reading the lines finds malformed text.
     let (text, encoding, _) = UTF_8.decode(start);
-    encoding == UTF_8 && !text::has_old_lines(&text) && json::is_by_line(&text)
+    encoding == UTF_8 && !text::has_old_lines(&text) && super::json::is_by_line(&text)
 }
 
 /// Whether a line is blank or a comment.
+#[cfg(feature = "command")]
 pub fn is_blank(line: &[u8]) -> bool {
-    std::str::from_utf8(line).is_ok_and(json::is_blank)
+    std::str::from_utf8(line).is_ok_and(super::json::is_blank)
 }
 
 /// The JSON values of a whole file for `Stream::read_at`, each with its line. They may span lines or stand in an
@@ -120,6 +122,7 @@ impl Stream {
     }
 
     /// The number of the last line read.
+    #[cfg(feature = "command")]
     pub(crate) fn lines(&self) -> usize {
         self.line
     }
@@ -167,6 +170,7 @@ impl Stream {
     ///
     /// # Errors
     /// If the stream was empty, or announced transactions are missing.
+    #[cfg(feature = "command")]
     pub(crate) fn end(&self) -> Result<(), HistoryError> {
         if self.line == 0 {
             return wrong(1, "the file is empty");

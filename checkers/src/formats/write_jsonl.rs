@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::Written;
 use super::objects::{Call, ModelName, Objects};
-use crate::history::{Event, History, Micro, Names, Outcome, Predicate, Transaction};
+use crate::history::{History, Micro, Names, Outcome, Predicate, Transaction};
 
 #[derive(Serialize)]
 struct Header<'a> {
@@ -46,6 +46,7 @@ struct TransactionLine<'a> {
     historic: bool,
 }
 
+#[cfg(feature = "command")]
 #[derive(Serialize)]
 struct AnnouncementLine {
     id: u64,
@@ -93,7 +94,9 @@ pub(super) fn transactions(history: &History) -> Written {
 
 /// One line, without its line break, for an event of a running test: the announcement of an invocation, or a
 /// transaction that is over.
-pub fn event(event: &Event, names: &Names) -> String {
+#[cfg(feature = "command")]
+pub fn event(event: &crate::history::Event, names: &Names) -> String {
+    use crate::history::Event;
     let written = match event {
         Event::Invoked { id, time } => serde_json::to_string(&AnnouncementLine { id: *id, call_ts: *time }),
         Event::Over(transaction) => serde_json::to_string(&line(transaction, true, names)),

@@ -182,6 +182,7 @@ pub fn generate(options: &Options, seed: u64) -> Generated {
 }
 
 /// Gives rows even keys and lists odd ones: the generator numbers them separately, but a file has one key space.
+#[cfg(feature = "command")]
 pub(crate) fn number_apart(transaction: &mut Transaction) {
     for micro in &mut transaction.operations {
         match micro {

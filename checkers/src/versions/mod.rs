@@ -266,6 +266,7 @@ impl<T: Deref<Target = Transaction> + Clone> Checker<T> {
     }
 
     /// The first violation so far.
+    #[cfg(feature = "command")]
     pub(crate) fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }

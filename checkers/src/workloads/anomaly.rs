@@ -69,6 +69,7 @@ impl Anomaly {
         }
     }
 
+    #[cfg(feature = "command")]
     pub(crate) fn named(name: &str) -> Option<Self> {
         let all = super::Workload::ALL.iter().flat_map(|workload| workload.anomalies());
         all.copied().find(|anomaly| anomaly.name() == name)

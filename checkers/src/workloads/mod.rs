@@ -13,6 +13,7 @@ mod findings;
 mod ids;
 mod kafka;
 mod operation;
+#[cfg(feature = "command")]
 mod page;
 mod queue;
 mod report;
@@ -22,6 +23,7 @@ mod table;
 pub use anomaly::Anomaly;
 pub use operation::History;
 pub(crate) use operation::{Marks, Operation};
+#[cfg(feature = "command")]
 pub(crate) use page::page;
 pub use report::{Example, Found, Report};
 
@@ -94,6 +96,7 @@ impl Workload {
     }
 
     /// The anomalies that its checker looks for.
+    #[cfg(feature = "command")]
     pub(crate) fn anomalies(self) -> &'static [Anomaly] {
         use Anomaly as A;
         match self {
