@@ -18,7 +18,7 @@ use super::job::{Job, Place};
 use super::journal::{GatewayEvent, Journal};
 use super::locks::{Call, Link};
 use super::machine::Machine;
-use super::past::{Past, Times, Trust, past};
+use super::past::{Awaited, Past, Times, Trust, past};
 use super::proposals::Proposals;
 use super::protocol::{Body, ClientId, Reply, ReplyBody, Request};
 use super::reads::{Reads, Waiter};
@@ -474,7 +474,8 @@ impl Gateway {
             // A commit with an earlier time may still be on its way. The past is final once a commit or an Advance
             // command has a later time than `time`.
             Some(Ok(Past::After(time))) => {
-                session.waiting = Waiting::Read(Execution { time: Some(time), ..execution });
+                let awaited = Awaited { time, era: machine.store().era() };
+                session.waiting = Waiting::Read(Execution { time: Some(awaited), ..execution });
                 return self.times.wait(time + 1, (client, request), self.now, &mut self.proposals);
             }
             Some(Err(Failure::Sql(error))) => {

@@ -50,7 +50,7 @@ impl Node {
             Waiting::Nothing => return None,
             Waiting::Read(execution) => {
                 let for_snapshot = self.gateway.reads.wait_of((client, session.request));
-                for_snapshot.or(execution.time.map(Wait::Time)).unwrap_or(Wait::Forgotten)
+                for_snapshot.or(execution.time.map(|awaited| Wait::Time(awaited.time))).unwrap_or(Wait::Forgotten)
             }
             Waiting::Job(_) | Waiting::Facts(_) => Wait::Job,
             Waiting::Vacuum(_) => Wait::Vacuum,

@@ -16,7 +16,7 @@ use super::command::Command;
 use super::machine::Machine;
 use super::proposals::Proposals;
 use super::reads::Waiter;
-use crate::mvcc::{Store, Time, Version};
+use crate::mvcc::{Era, Store, Time, Version};
 use crate::sql::{self, AsOf, Failure, SqlState};
 use crate::storage::Storage;
 
@@ -88,11 +88,18 @@ pub(super) enum Past {
     After(Time),
 }
 
+/// The time of the store that a request waits for. It stands for the client's time only in this era.
+#[derive(Clone, Copy)]
+pub(super) struct Awaited {
+    pub time: Time,
+    pub era: Era,
+}
+
 /// Resolves `AS OF` to a log position, or to a time to wait for. `waited` is the time that the request has waited for
 /// already, so that a time relative to `now` does not move on while it waits.
 pub(super) fn past(
     as_of: AsOf,
-    waited: Option<Time>,
+    waited: Option<Awaited>,
     now: Option<Time>,
     trust: Trust,
     machine: &Machine,
@@ -107,7 +114,8 @@ pub(super) fn past(
         return Ok(Past::At(version));
     }
     let time = match waited {
-        Some(time) => time,
+        Some(Awaited { time, era }) if era == store.era() => time,
+        Some(_) => return Err(wrong_clock("the clock was set back meanwhile")),
         None => store.era().store_time(as_of.time(now)?),
     };
     match (trust, now) {

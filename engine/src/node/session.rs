@@ -6,11 +6,11 @@ use super::Node;
 use super::checks::Confirmation;
 use super::job::{Canceller, Done};
 use super::locks::{LockWait, Reclaim};
+use super::past::Awaited;
 use super::protocol::{ClientId, Reply, ReplyBody};
 use super::readers::Needs;
 use super::staging::Staging;
 use super::vacuum::VacuumWait;
-use crate::mvcc::Time;
 use crate::sql::locking::Locker;
 use crate::sql::{
     self, Description, Notice, Prepared, Reported, SessionState, SqlState, StatementEnd, Variables, types::Value,
@@ -117,7 +117,7 @@ pub(super) struct Execution {
     pub transaction: u64,
     pub retry: bool,
     /// The AS OF time that it waits for, once it is resolved.
-    pub time: Option<Time>,
+    pub time: Option<Awaited>,
 }
 
 impl Session {

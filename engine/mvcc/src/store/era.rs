@@ -74,15 +74,30 @@ impl<S: Storage> Store<S> {
             return Ok(time >= start);
         }
         // If the clock was set back by mistake, and forward again, then this time belongs to an earlier era.
-        let next =
-            if time < self.time { self.time_up_to(self.position_at(time)? + 1)? } else { self.era.store_time(now) };
-        Ok(next < repeats_until)
+        if time >= self.time {
+            return Ok(self.era.store_time(now) < repeats_until);
+        }
+        // So it does if a commit of the wrong clock has passed it between the choice of the era and its commit.
+        let position = self.position_at(time)?;
+        Ok(self.time_up_to(position + 1)? < repeats_until && self.latest_version(Era::KEY)? <= Some(position))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_time_whose_position_precedes_the_era_is_not_in_it() {
+        let mut store = Store::new(storage::Memory::new()).unwrap();
+        store.commit_at(Some(9_000), 1, [], []).unwrap();
+        let era = store.era().successor(store.time(), 1_000).unwrap();
+        store.commit_at(Some(9_020), 2, [], []).unwrap();
+        store.commit(3, [(Era::KEY.to_vec(), Some(era.encode()))], []).unwrap();
+        store.commit_at(Some(era.store_time(1_050)), 4, [], []).unwrap();
+        let is_in_era = |time| store.is_in_era(era.store_time(time), 1_060).unwrap();
+        assert_eq!([1_010, 1_020, 1_055].map(is_in_era), [false, true, true]);
+    }
 
     #[test]
     fn an_era_of_format_1_stays_readable() {
