@@ -333,7 +333,7 @@ fn draw(arguments: &CheckArguments, checked: &Checked) -> anyhow::Result<()> {
     if let Some(out) = &arguments.svg {
         match &checked.about {
             Judgements::Objects(objects, judged) => {
-                files::write(out, svg::document::timeline(objects, judged).as_bytes())?
+                files::write(out, svg::document::timeline(objects, judged).as_bytes())?;
             }
             Judgements::Transactions(history, judgement) => match judgement.anomalies.first() {
                 Some(anomaly) => files::write(out, svg::document::anomaly(history, anomaly).as_bytes())?,

@@ -56,7 +56,10 @@ fn a_scan_sees_the_keys_of_its_snapshot() {
                         if reverse {
                             found.reverse();
                         }
-                        assert_eq!(found, Vec::from_iter(states[at].range(first..=first + KEYS / 2).copied().map(row)));
+                        assert_eq!(
+                            found,
+                            states[at].range(first..=first + KEYS / 2).copied().map(row).collect::<Vec<_>>()
+                        );
                         continue;
                     }
                 };
