@@ -18,7 +18,7 @@ use commands::Progress;
 use tokio_postgres::Client;
 
 use crate::answer::{Answer, Difference, Mode, Table, ask, compare};
-use crate::grammar::{Fragment, Generator, Grammar, statements};
+use crate::grammar::{Fragment, Generator, Grammar, TEMPLATES, statements};
 use crate::run::Runner;
 
 const SCHEMAS: [&str; 2] = ["dp_small", "dp_large"];
@@ -52,7 +52,7 @@ impl Work {
 
 impl Runner {
     pub async fn search_cliffs(&mut self, seed: u64, queries: u64) -> Result<()> {
-        let grammar = Grammar::load();
+        let grammar = Grammar::load(TEMPLATES);
         let mut generator = Generator::new(&grammar, seed, 0);
         let setup = generator.statement("cliff_setup").whole.sql;
         self.create_schemas().await?;

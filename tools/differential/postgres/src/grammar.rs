@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-const TEMPLATES: &str = concat!(
+pub const TEMPLATES: &str = concat!(
     include_str!("values.txt"),
     include_str!("expressions.txt"),
     include_str!("statements.txt"),
@@ -44,12 +44,21 @@ pub struct Statement<'a> {
     pub whole: Fragment<'a>,
     /// Its expressions. Each comes before those that contain it.
     pub parts: Vec<Fragment<'a>>,
+    /// What each rule has given, with the same order.
+    pub expansions: Vec<Expansion>,
+}
+
+pub struct Expansion {
+    pub rule: &'static str,
+    pub sql: String,
+    /// What the first template of the rule would have given, if that has no holes.
+    pub simplest: Option<String>,
 }
 
 impl Grammar {
-    pub fn load() -> Self {
+    pub fn load(templates: &str) -> Self {
         let mut grammar = Self::default();
-        for line in TEMPLATES.replace("\n    ", " ").leak().lines() {
+        for line in templates.replace("\n    ", " ").leak().lines() {
             if !line.is_empty() && !line.starts_with('#') {
                 grammar.add(line);
             }
@@ -57,9 +66,13 @@ impl Grammar {
         grammar
     }
 
+    pub fn rules(&self) -> impl Iterator<Item = &'static str> {
+        self.rules.keys().copied()
+    }
+
     fn add(&mut self, line: &'static str) {
         let (head, body) = line.split_once(": ").unwrap_or_else(|| panic!("a template has no name: {line}"));
-        let choices = body.split(" ; ");
+        let choices = body.split(" ; ").map(|choice| if choice == "<empty>" { "" } else { choice });
         match head.split(' ').collect::<Vec<_>>()[..] {
             ["type", name, sql] => drop(self.types.insert(name, Type { sql, values: choices.collect() })),
             ["set", name] => drop(self.sets.insert(name, body.split(' ').collect())),
@@ -86,6 +99,16 @@ pub fn statements(script: &str) -> Vec<String> {
     statements
 }
 
+/// Splits `{a{b}}c` into `a{b}` and `c`.
+fn braced(text: &str) -> Option<(&str, &str)> {
+    let (inner, mut depth) = (text.strip_prefix('{')?, 1);
+    let end = inner.find(|c| {
+        depth += i32::from(c == '{') - i32::from(c == '}');
+        depth == 0
+    });
+    end.map(|end| (&inner[..end], &inner[end + 1..]))
+}
+
 fn halves(member: &str) -> (&str, &str) {
     member.split_once('/').unwrap_or((member, ""))
 }
@@ -99,15 +122,41 @@ pub struct Generator<'a> {
     grammar: &'a Grammar,
     random: ChaCha8Rng,
     parts: Vec<Fragment<'a>>,
+    expansions: Vec<Expansion>,
     /// Where the neighbouring values begin that this round prefers.
     focus: usize,
+    /// The earlier choices of each rule and set, if the generator repeats them.
+    habits: Option<BTreeMap<&'static str, Vec<usize>>>,
 }
 
 impl<'a> Generator<'a> {
     pub fn new(grammar: &'a Grammar, seed: u64, round: u64) -> Self {
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         random.set_stream(round);
-        Self { grammar, focus: random.next_u32() as usize / 2, random, parts: Vec::new() }
+        Self {
+            grammar,
+            focus: random.next_u32() as usize / 2,
+            random,
+            parts: Vec::new(),
+            expansions: Vec::new(),
+            habits: None,
+        }
+    }
+
+    /// Lets a rule or a set repeat one of its earlier choices in one draw of three. So the statements of one program tend to meet at the
+    /// same table, row and function, while different programs prefer different ones.
+    pub fn with_habits(self) -> Self {
+        Self { habits: Some(BTreeMap::new()), ..self }
+    }
+
+    fn choose(&mut self, name: &'static str, count: usize) -> usize {
+        let fresh = self.below(count);
+        let Some(habits) = &mut self.habits else { return fresh };
+        let (earlier, draw) = (habits.entry(name).or_default(), self.random.next_u32() as usize);
+        let choice =
+            if !earlier.is_empty() && draw.is_multiple_of(3) { earlier[draw / 3 % earlier.len()] } else { fresh };
+        earlier.push(choice);
+        choice
     }
 
     pub fn below(&mut self, count: usize) -> usize {
@@ -116,27 +165,45 @@ impl<'a> Generator<'a> {
 
     pub fn statement(&mut self, rule: &str) -> Statement<'a> {
         let depth = self.below(4);
-        Statement { whole: self.rule(rule, depth), parts: std::mem::take(&mut self.parts) }
+        let whole = self.rule(rule, None, depth);
+        Statement { whole, parts: std::mem::take(&mut self.parts), expansions: std::mem::take(&mut self.expansions) }
     }
 
-    fn rule(&mut self, name: &str, depth: usize) -> Fragment<'a> {
-        let choices = self.grammar.rules.get(name).unwrap_or_else(|| panic!("there is no rule {name}"));
-        let template = &choices[self.below(choices.len())];
-        let mut bound = template.clone();
+    fn rule(&mut self, name: &str, argument: Option<&str>, depth: usize) -> Fragment<'a> {
+        let (rule, choices) =
+            self.grammar.rules.get_key_value(name).unwrap_or_else(|| panic!("there is no rule {name}"));
+        let template = &choices[self.choose(rule, choices.len())];
+        let apply =
+            |template: &str| argument.map_or_else(|| template.to_owned(), |argument| template.replace('@', argument));
+        let mut bound = apply(template);
         if template.contains('%') {
             for (set, members) in self.grammar.sets.iter().filter(|(set, _)| template.contains(**set)) {
-                bound = bind(&bound, set, members[self.below(members.len())]);
+                bound = bind(&bound, set, members[self.choose(set, members.len())]);
             }
         }
-        let mut pieces = bound.split('$');
-        let mut sql = pieces.next().unwrap_or_default().to_owned();
-        for piece in pieces {
-            let end = piece.find(|c: char| !c.is_ascii_alphanumeric() && !"_#?".contains(c));
-            let (hole, rest) = piece.split_at(end.unwrap_or(piece.len()));
-            sql += &self.fill(hole, depth);
-            sql += rest;
-        }
+        let sql = self.fill_all(&bound, depth);
+        let simplest = Some(apply(&choices[0])).filter(|first| !first.contains(['$', '%']));
+        self.expansions.push(Expansion { rule, sql: sql.clone(), simplest });
         Fragment { sql, template }
+    }
+
+    fn fill_all(&mut self, mut text: &str, depth: usize) -> String {
+        let mut sql = String::new();
+        while let Some((before, after)) = text.split_once('$') {
+            let end = after.find(|c: char| !c.is_ascii_alphanumeric() && !"_#?".contains(c));
+            let hole;
+            (hole, text) = after.split_at(end.unwrap_or(after.len()));
+            sql += before;
+            sql += &match braced(text) {
+                Some((argument, rest)) => {
+                    text = rest;
+                    let argument = self.fill_all(argument, depth);
+                    self.rule(hole, Some(&argument), depth).sql
+                }
+                None => self.fill(hole, depth),
+            };
+        }
+        sql + text
     }
 
     fn fill(&mut self, hole: &str, depth: usize) -> String {
@@ -150,17 +217,17 @@ impl<'a> Generator<'a> {
             _ if let Some(name) = hole.strip_prefix('#') => self.constant(&types[name]),
             _ if types.contains_key(hole) => self.expression(hole, depth),
             _ if SELECTABLE.contains(&hole) => {
-                let part = self.rule(hole, depth);
+                let part = self.rule(hole, None, depth);
                 self.note(part)
             }
-            _ => self.rule(hole, depth).sql,
+            _ => self.rule(hole, None, depth).sql,
         }
     }
 
     fn expression(&mut self, name: &str, depth: usize) -> String {
         let (name, of) = self.grammar.types.get_key_value(name).expect("the caller has found the type");
         let part = if depth > 0 && self.below(4) > 0 {
-            let Fragment { sql, template } = self.rule(name, depth - 1);
+            let Fragment { sql, template } = self.rule(name, None, depth - 1);
             Fragment { sql: format!("({sql})"), template }
         } else if self.below(3) > 0 {
             Fragment { sql: format!("a.c_{name}"), template: name }
@@ -199,7 +266,7 @@ mod tests {
 
     #[test]
     fn all_holes_are_filled() {
-        let grammar = Grammar::load();
+        let grammar = Grammar::load(TEMPLATES);
         let mut generator = Generator::new(&grammar, 0, 0);
         for (rule, choices) in &grammar.rules {
             for _ in 0..20 * choices.len() {
@@ -210,13 +277,19 @@ mod tests {
     }
 
     #[test]
+    fn an_argument_is_filled_once_and_replaces_each_at_sign() {
+        let grammar = Grammar::load("all: $twice{$twice{$n}}!\ntwice: (@ + @)\nn: 1");
+        assert_eq!(Generator::new(&grammar, 0, 0).statement("all").whole.sql, "((1 + 1) + (1 + 1))!");
+    }
+
+    #[test]
     fn a_body_is_one_statement() {
         assert_eq!(statements("DO $$ a; b; $$; END"), ["DO $$ a; b; $$", "END"]);
     }
 
     #[test]
     fn seed_and_round_decide_the_statements() {
-        let grammar = Grammar::load();
+        let grammar = Grammar::load(TEMPLATES);
         let sql = |seed, round| Generator::new(&grammar, seed, round).statement("setup").whole.sql;
         assert_eq!(sql(1, 2), sql(1, 2));
         assert_ne!(sql(1, 2), sql(1, 3));

@@ -5,18 +5,20 @@
 mod answer;
 mod cliffs;
 mod grammar;
+mod programs;
 mod report;
 mod run;
 
 use std::io::Write;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use commands::Progress;
 
-use grammar::{Generator, Grammar};
+use grammar::{Generator, Grammar, TEMPLATES};
 use report::Report;
 use run::{QUERIES_PER_ROUND, Runner, connect};
 
@@ -50,9 +52,25 @@ struct Arguments {
     /// that have nothing to lose.
     #[arg(long, value_name = "FILE", num_args = 1.., requires = "cliffs", conflicts_with_all = ["queries", "seed"])]
     logs: Vec<PathBuf>,
+    /// Compares whole programs of up to three sessions instead: this number of them, or a range of their numbers such as 70..71.
+    #[arg(long, value_name = "COUNT", value_parser = numbers, conflicts_with_all = ["queries", "round", "cliffs"])]
+    programs: Option<Range<u64>>,
+    /// Checks instead, with this number or range of programs, that a role learns nothing of what is hidden from it.
+    #[arg(long, value_name = "COUNT", value_parser = numbers, conflicts_with_all = ["queries", "round", "cliffs", "programs"])]
+    secrets: Option<Range<u64>>,
+    /// Plays this script of a program instead, and prints the answers to each step.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["queries", "seed", "round", "cliffs", "programs", "secrets", "json"])]
+    script: Option<PathBuf>,
     /// Prints the report as JSON.
     #[arg(long)]
     json: bool,
+}
+
+fn numbers(text: &str) -> Result<Range<u64>> {
+    let (first, end) = text.split_once("..").unwrap_or(("0", text));
+    let numbers = first.parse()?..end.parse()?;
+    ensure!(!numbers.is_empty(), "that is no program: the end must be larger than the start, as in 70..71");
+    Ok(numbers)
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -64,6 +82,22 @@ async fn main() -> ExitCode {
 }
 
 async fn execute(arguments: &Arguments) -> Result<u8> {
+    if let Some(path) = &arguments.script {
+        return programs::play_script(&arguments.orrery, &arguments.postgres, path).await;
+    }
+    if let Some(numbers) = arguments.secrets.clone() {
+        return programs::secrets::search(
+            &arguments.orrery,
+            &arguments.postgres,
+            arguments.seed,
+            numbers,
+            arguments.json,
+        )
+        .await;
+    }
+    if let Some(numbers) = arguments.programs.clone() {
+        return programs::search(&arguments.orrery, &arguments.postgres, arguments.seed, numbers, arguments.json).await;
+    }
     let clients = [
         connect(&arguments.orrery).await.context("cannot connect to Orrery: check --orrery")?,
         connect(&arguments.postgres).await.context("cannot connect to PostgreSQL: check --postgres")?,
@@ -94,7 +128,7 @@ async fn cliffs(runner: &mut Runner, arguments: &Arguments) -> Result<()> {
 }
 
 async fn rounds(runner: &mut Runner, arguments: &Arguments) -> Result<()> {
-    let grammar = Grammar::load();
+    let grammar = Grammar::load(TEMPLATES);
     let count = arguments.round.map_or(arguments.queries.div_ceil(QUERIES_PER_ROUND), |_| 1);
     let progress = Progress::new(count, "rounds", None);
     for round in (0..count).map(|round| arguments.round.unwrap_or(round)) {

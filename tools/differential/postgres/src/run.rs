@@ -130,7 +130,7 @@ impl Runner {
             let statement = generator.statement(rule);
             sent.push((self.send(&statement.whole.sql, mode), statement, mode));
         }
-        for (pending, Statement { whole, parts }, mode) in sent {
+        for (pending, Statement { whole, parts, .. }, mode) in sent {
             let answers = receive(pending, &whole.sql).await?;
             self.report.queries += 1;
             self.report.binary += u64::from(mode.binary);

@@ -1,0 +1,155 @@
+//! A difference with its circumstances, and the questions that [rules](super::rules) ask about it.
+
+use super::difference::Kind;
+use super::pair::Played;
+use super::script::SESSIONS;
+use super::server::Answer;
+use super::wire::Reply;
+
+pub struct Case<'a> {
+    /// The program so far. The difference came with the last step.
+    pub steps: &'a [Played],
+    pub session: usize,
+    pub kind: &'a Kind,
+    /// Of Orrery and of PostgreSQL.
+    pub answers: [&'a Answer; 2],
+    /// If only Orrery waits: the mode and the target of that lock, as in `pg_locks`.
+    pub lock: &'a str,
+}
+
+/// Whether an answer fits `success`, `error`, `*`, or a SQLSTATE that may be followed by a part of the message.
+fn fits(answer: &Answer, pattern: &str) -> bool {
+    let (code, words) = pattern.split_once(' ').unwrap_or((pattern, ""));
+    match (code, answer.reply().map(|reply| &reply.error)) {
+        ("*", _) | ("success", Some(None)) | ("error", Some(Some(_))) => true,
+        (_, Some(Some(error))) => error.code.starts_with(code) && error.message.contains(words),
+        _ => false,
+    }
+}
+
+impl Case<'_> {
+    /// Whether the answers of Orrery and PostgreSQL fit these patterns, see [`fits`]. Alternatives stand between `|`.
+    pub fn is(&self, orrery: &str, postgres: &str) -> bool {
+        self.answers
+            .iter()
+            .zip([orrery, postgres])
+            .all(|(answer, patterns)| patterns.split('|').any(|pattern| fits(answer, pattern)))
+    }
+
+    pub fn replies(&self) -> Option<[&Reply; 2]> {
+        Some([self.answers[0].reply()?, self.answers[1].reply()?])
+    }
+
+    /// The steps that a session has really sent, each with its position, from the last to the first.
+    fn sent(&self, session: usize) -> impl Iterator<Item = (usize, &str)> {
+        let is_skipped = move |at: usize| at > 0 && self.steps[at - 1].sides[1][session] == Answer::Waits;
+        let own = self
+            .steps
+            .iter()
+            .enumerate()
+            .rev()
+            .filter(move |(at, played)| played.step.session == session && !is_skipped(*at));
+        own.map(|(at, played)| (at, played.step.text.as_str()))
+    }
+
+    /// The statement that has got the different answers.
+    pub fn statement(&self) -> &str {
+        self.sent(self.session).next().map_or("", |(_, text)| text)
+    }
+
+    pub fn statement_has(&self, words: &str) -> bool {
+        has(self.statement(), words)
+    }
+
+    pub fn has_waited(&self) -> bool {
+        self.sent(self.session).next().is_some_and(|(at, _)| at + 1 < self.steps.len())
+    }
+
+    /// Whether a handler of PL/pgSQL has caught an error.
+    pub fn has_caught(&self) -> bool {
+        self.answers[1]
+            .reply()
+            .is_some_and(|reply| reply.notices.iter().any(|notice| notice.message.starts_with("dp caught")))
+    }
+
+    pub fn another_session_waits(&self) -> bool {
+        let last = self.steps.last().expect("a step was played");
+        last.answers().any(|(session, answers)| session != self.session && answers == [&Answer::Waits; 2])
+    }
+
+    /// Whether another session has waited before the last step, too.
+    pub fn another_session_has_waited(&self) -> bool {
+        let before = self.steps.iter().rev().nth(1);
+        before.is_some_and(|before| self.others().any(|session| before.sides[1][session] == Answer::Waits))
+    }
+
+    /// Whether a step has one of the `later` words, after the last one that has one of the `earlier` ones.
+    pub fn has_between(&self, earlier: &str, later: &str) -> bool {
+        let start = self.steps.iter().rposition(|played| has(&played.step.text, earlier));
+        start.is_some_and(|start| self.steps[start..].iter().any(|played| has(&played.step.text, later)))
+    }
+
+    pub fn program_has(&self, words: &str) -> bool {
+        self.has_step(words, words)
+    }
+
+    /// Whether one step has both one of these words and one of those.
+    pub fn has_step(&self, these: &str, those: &str) -> bool {
+        self.steps.iter().any(|played| has(&played.step.text, these) && has(&played.step.text, those))
+    }
+
+    /// The state of the session's transaction before the statement, see [`Reply::status`].
+    pub fn status_before(&self) -> char {
+        let earlier = self.steps[..self.steps.len() - 1].iter().rev();
+        earlier
+            .filter_map(|played| played.sides[1][self.session].reply())
+            .map(|reply| reply.status)
+            .next()
+            .unwrap_or('I')
+    }
+
+    /// The position of the first step after the last transaction of a session has ended.
+    fn start_of_transaction(&self, session: usize) -> usize {
+        let is_idle = |played: &Played| played.sides[1][session].reply().is_some_and(|reply| reply.status == 'I');
+        let end = self.steps[..self.steps.len() - 1].iter().rposition(is_idle).map_or(0, |at| at + 1);
+        self.sent(session).map(|(at, _)| at).filter(|&at| at >= end).last().unwrap_or(self.steps.len())
+    }
+
+    /// Whether another session has one of these words in a transaction that overlaps the present one.
+    pub fn concurrent_has(&self, words: &str) -> bool {
+        let start = self.start_of_transaction(self.session);
+        self.others().any(|other| {
+            let is_idle = |played: &Played| played.sides[1][other].reply().is_some_and(|reply| reply.status == 'I');
+            let first = self.steps[..start].iter().rposition(is_idle).map_or(0, |at| at + 1);
+            self.sent(other).any(|(at, text)| at >= first && has(text, words))
+        })
+    }
+
+    fn others(&self) -> impl Iterator<Item = usize> {
+        (0..SESSIONS).filter(|&session| session != self.session)
+    }
+
+    /// Whether the present transaction of a session has a statement with one of these words, as PostgreSQL sees it.
+    fn transaction_of_has(&self, session: usize, words: &str) -> bool {
+        let start = self.start_of_transaction(session);
+        self.sent(session).any(|(at, text)| at >= start && has(text, words))
+    }
+
+    pub fn transaction_has(&self, words: &str) -> bool {
+        self.transaction_of_has(self.session, words)
+    }
+
+    /// Like [`Case::transaction_has`], without the present statement.
+    pub fn earlier_statement_has(&self, words: &str) -> bool {
+        let start = self.start_of_transaction(self.session);
+        self.sent(self.session).skip(1).any(|(at, text)| at >= start && has(text, words))
+    }
+
+    pub fn other_transaction_has(&self, words: &str) -> bool {
+        self.others().any(|session| self.transaction_of_has(session, words))
+    }
+}
+
+fn has(text: &str, words: &str) -> bool {
+    words.split('|').any(|word| text.contains(word))
+}

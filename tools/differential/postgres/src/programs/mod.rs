@@ -1,0 +1,133 @@
+//! Lets PostgreSQL judge whole programs.
+//!
+//! A program has up to three sessions. It defines code in views, triggers, policies and the like, changes what that code refers to, and
+//! runs statements as several roles. `programs.txt` draws it by combination, and lists no cases.
+//!
+//! Both [servers](server) get each step in turn. The first step that they answer differently ends the program. Either one of the
+//! [`rules`] explains the difference, or it is a mismatch, which is [shrunk](shrink) to a [`script`]. [`secrets`] plays other
+//! programs with the same means.
+
+mod case;
+mod difference;
+mod pair;
+mod rules;
+mod script;
+pub mod secrets;
+mod server;
+mod shrink;
+mod summary;
+mod wire;
+
+use std::io::Write;
+use std::ops::Range;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use commands::Progress;
+
+use crate::grammar::{Generator, Grammar, Statement, statements};
+use pair::{End, Pair};
+use script::{Program, letter};
+use summary::Summary;
+
+const TEMPLATES: &str = include_str!("programs.txt");
+
+fn draw(grammar: &Grammar, seed: u64, number: u64) -> (Program, Statement<'_>) {
+    let drawn = Generator::new(grammar, seed, number).with_habits().statement("program");
+    let program = Program::of_statements(statements(&drawn.whole.sql).iter().map(String::as_str));
+    (program.expect("the templates have only valid steps"), drawn)
+}
+
+/// Plays the programs with these numbers, prints a summary, and returns the exit code.
+pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>, json: bool) -> Result<u8> {
+    let (mut pair, grammar) = (Pair::connect(orrery, postgres).await?, Grammar::load(TEMPLATES));
+    let mut summary = Summary::new(&grammar, seed);
+    let progress = Progress::new(numbers.end - numbers.start, "programs", None);
+    let play_all = async {
+        for number in numbers {
+            let (program, drawn) = draw(&grammar, seed, number);
+            judge(&mut pair, &mut summary, number, &program, &drawn)
+                .await
+                .with_context(|| format!("--programs {number}..{}", number + 1))?;
+            progress.advance(1);
+        }
+        pair.clean().await
+    };
+    // The mismatches so far matter even if a server has crashed.
+    let ended = play_all.await;
+    drop(progress);
+    writeln!(std::io::stdout(), "{}", if json { summary.json().to_string() } else { summary.to_string() })?;
+    ended.map(|()| summary.exit_code())
+}
+
+async fn judge(
+    pair: &mut Pair,
+    summary: &mut Summary,
+    number: u64,
+    program: &Program,
+    drawn: &Statement<'_>,
+) -> Result<()> {
+    let run = pair.play(program).await?;
+    summary.count(&run, &drawn.expansions);
+    if let End::Mismatch(mismatch) = run.end
+        && summary.is_new(&mismatch)
+    {
+        let played = Program(program.0[..run.steps.len()].to_vec());
+        // A server may not survive the shrinking.
+        summary.keep(number, played.clone(), (*mismatch).clone());
+        let (small, mismatch) = shrink::shrink(pair, played, *mismatch, &drawn.expansions).await?;
+        summary.keep(number, small, mismatch);
+    }
+    Ok(())
+}
+
+/// Plays one script, prints the answers, and returns the exit code.
+pub async fn play_script(orrery: &str, postgres: &str, path: &Path) -> Result<u8> {
+    let program = Program::parse(&commands::files::read_text(path)?).with_context(|| path.display().to_string())?;
+    let mut pair = Pair::connect(orrery, postgres).await?;
+    let run = pair.play(&program).await?;
+    pair.clean().await?;
+    let mut out = std::io::stdout().lock();
+    for played in &run.steps {
+        writeln!(out, "{}: {}", letter(played.step.session), played.step.text)?;
+        for (session, [orrery, postgres]) in played.answers() {
+            if orrery == postgres {
+                writeln!(out, "    {}: {orrery}", letter(session))?;
+            } else {
+                writeln!(out, "    {0}, Orrery:     {orrery}\n    {0}, PostgreSQL: {postgres}", letter(session))?;
+            }
+        }
+    }
+    for rule in &run.rules {
+        writeln!(out, "tolerated by the rule {}: {}", rule.name, rule.reason)?;
+    }
+    match &run.end {
+        End::Mismatch(mismatch) => writeln!(out, "mismatch: {}", mismatch.kind)?,
+        End::Tolerated => writeln!(out, "{} of {} steps were played", run.steps.len(), program.0.len())?,
+        End::Complete => writeln!(out, "no mismatch")?,
+    }
+    Ok(u8::from(matches!(run.end, End::Mismatch(_))))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn programs_use_each_rule_and_leave_no_hole() {
+        for templates in [TEMPLATES, secrets::TEMPLATES] {
+            let grammar = Grammar::load(templates);
+            let mut unused: BTreeSet<_> = grammar.rules().collect();
+            for number in 0..300 {
+                let (program, drawn) = draw(&grammar, 0, number);
+                let script = program.to_string();
+                assert!(!script.contains(['@', '{']) && !script.contains("%TABLE"), "{script}");
+                assert_eq!(Program::parse(&script).unwrap(), program);
+                unused.retain(|rule| drawn.expansions.iter().all(|expansion| expansion.rule != *rule));
+            }
+            assert_eq!(unused, BTreeSet::new());
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Rules for transactions that overlap: who waits, and who is aborted.
+
+use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, Rule, SCHEMA_CHANGE, Then, WRITE, ends};
+use crate::programs::difference::Kind;
+
+pub(super) static RULES: &[Rule] = &[
+    ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
+        case.has_waited() && case.another_session_has_waited()
+    }),
+    ends(
+        "notification-after-a-wait",
+        "A notification can come with the answer of a statement that has waited for its sender, or after it.",
+        |case| *case.kind == Kind::Notifications && case.has_waited(),
+    ),
+    ends("deadlock", "Orrery ends the youngest transaction of a deadlock, and PostgreSQL the last to wait.", |case| {
+        case.is("40P01", "*") || case.is("*", "40P01")
+    }),
+    ends("owner-without-a-lock", "OWNER TO locks no table. Statements before its commit have the old owner.", |case| {
+        *case.kind == Kind::OnlyPostgresWaits
+            && (case.statement_has("OWNER TO") || case.other_transaction_has("OWNER TO"))
+    }),
+    ends(
+        "more-conflicts",
+        "With one snapshot, Orrery also aborts for changed definitions, ranges and rows that were only read.",
+        |case| {
+            case.is("40001", "*")
+                && case.transaction_has(FIXED_SNAPSHOT)
+                && (case.concurrent_has(WRITE) || case.concurrent_has(SCHEMA_CHANGE))
+        },
+    ),
+    ends(
+        "constraints-at-the-snapshot",
+        "With one snapshot, a constraint judges the rows of that snapshot, and the commit validates them.",
+        |case| {
+            let differs =
+                case.is("23503|23505", "success") || case.is("success", "40001") && case.statement_has("DO NOTHING");
+            differs && case.transaction_has(FIXED_SNAPSHOT) && case.concurrent_has(WRITE)
+        },
+    ),
+    Rule {
+        name: "conflict-at-commit",
+        reason: "With one snapshot, a write that misses a newer row or definition fails only at COMMIT.",
+        then: Then::MustNotCommit,
+        applies: |case| {
+            case.transaction_has(FIXED_SNAPSHOT)
+                && case.statement_has(WRITE)
+                && (case.is("*", "40001") || case.concurrent_has(SCHEMA_CHANGE))
+        },
+    },
+    ends("old-definitions", "With one snapshot, Orrery also reads the definitions at that snapshot.", |case| {
+        case.transaction_has(FIXED_SNAPSHOT)
+            && case.concurrent_has("CREATE |ALTER |DROP |TRUNCATE |REFRESH ")
+            && !case.is("*", "42501")
+    }),
+    ends("waits-for-a-schema-change", "Schema changes also lock routines, sequences, types and the schema.", |case| {
+        *case.kind == Kind::OnlyOrreryWaits
+            && (case.transaction_has(SCHEMA_CHANGE) || case.other_transaction_has(SCHEMA_CHANGE))
+    }),
+    ends(
+        "waits-for-children",
+        "Removing a referenced key locks the range of its children, or their whole table.",
+        |case| *case.kind == Kind::OnlyOrreryWaits && case.lock.contains(".b\"") && case.program_has(REMOVAL_OF_PARENT),
+    ),
+    ends(
+        "range-is-not-skipped",
+        "SKIP LOCKED and NOWAIT fail at a row that only the lock of a range covers.",
+        |case| {
+            case.is("55P03", "*")
+                && case.statement_has("FROM b|JOIN b")
+                && case.other_transaction_has(REMOVAL_OF_PARENT)
+        },
+    ),
+    ends("waits-behind-a-waiter", "A statement that waits has asked for all its locks at once.", |case| {
+        *case.kind == Kind::OnlyOrreryWaits && case.another_session_waits()
+    }),
+    ends(
+        "waits-before-it-fails",
+        "An error counts only once the statement has the locks for what it has read.",
+        |case| *case.kind == Kind::OnlyOrreryWaits && case.is("*", OF_ROWS),
+    ),
+    ends("waits-for-a-key", "ON CONFLICT and deferrable constraints lock the key that they find.", |case| {
+        *case.kind == Kind::OnlyOrreryWaits
+            && case.program_has("DO NOTHING|DEFERRABLE")
+            && (case.lock.contains("row (") || case.lock.contains("entry ("))
+    }),
+    ends("fails-before-it-waits", "An error that holds at the statement's snapshot needs no wait.", |case| {
+        *case.kind == Kind::OnlyPostgresWaits && case.is("error", "*")
+    }),
+    ends(
+        "reference-is-not-checked-again",
+        "PostgreSQL locks the parent of a row that its transaction updates twice, although the reference stays.",
+        |case| {
+            *case.kind == Kind::OnlyPostgresWaits
+                && case.statement_has("UPDATE b|INTO b")
+                && case.earlier_statement_has("UPDATE b|INTO b|DELETE FROM a|UPDATE a")
+                && case.other_transaction_has("FOR UPDATE|SET id|DELETE FROM a|TABLE a|SET u")
+        },
+    ),
+    ends(
+        "passes-without-writing",
+        "DO NOTHING waits for no update of the row, and an action without rows locks no table.",
+        |case| {
+            let locks_table = case.statement_has("LOCK TABLE b") || case.other_transaction_has("LOCK TABLE b");
+            *case.kind == Kind::OnlyPostgresWaits
+                && (case.statement_has("DO NOTHING")
+                    || locks_table && case.program_has(ACTION) && case.program_has(REMOVAL_OF_PARENT))
+        },
+    ),
+    ends(
+        "one-snapshot-after-a-wait",
+        "After a wait, the whole statement reads one new snapshot, which also has the new rows.",
+        |case| {
+            let reads_more = case.statement_has("(SELECT |WITH x|peek(|poke(|FROM b WHERE b.id|JOIN b|DO $$|CALL ");
+            case.has_waited() && (reads_more || case.concurrent_has("SET id = |INSERT "))
+        },
+    ),
+];

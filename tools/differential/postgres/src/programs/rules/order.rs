@@ -1,0 +1,139 @@
+//! Rules for the order of work within one statement, and for the messages that tell of it.
+
+use super::{ACTION, EFFECT, OF_ROWS, REMOVAL_OF_PARENT, Rule, SCHEMA_CHANGE, ends, goes_on};
+use crate::programs::difference::{Kind, own, raised};
+use crate::programs::server::Answer;
+use crate::programs::wire::Report;
+
+pub(super) static RULES: &[Rule] = &[
+    ends(
+        "describe-in-a-failure",
+        "A failed transaction describes no statement, and PostgreSQL still describes those without rows.",
+        |case| case.is("25P02", "*") && case.statement_has("\\describe "),
+    ),
+    ends("portal-that-has-run", "The portal of a write cannot be executed again after its last row.", |case| {
+        case.is("55000 has run already", "*") && case.program_has("RETURNING")
+    }),
+    ends(
+        "prepared-names",
+        "A prepared statement finds a new temporary table or overload at once, and in PostgreSQL with its next plan.",
+        |case| {
+            case.statement_has("EXECUTE r|\\bind")
+                && case.has_between("PREPARE r|\\parse r1", "CREATE TEMP|CREATE FUNCTION")
+        },
+    ),
+    ends(
+        "checked-at-execution",
+        "Parse, Bind and PREPARE check the syntax, and the execution checks the rest. It looks a sequence up when it uses it.",
+        |case| {
+            case.statement_has("\\parse|\\bind|PREPARE r") && case.is("*", "42|08P01|3F000|22012")
+                || case.is("*", "42P01 \"s\"")
+        },
+    ),
+    ends("rows-of-a-condition", "The plan decides for which rows a condition or a constant is evaluated.", |case| {
+        matches!(case.kind, Kind::Errors(_))
+            && (case.is("22012", "*") || case.is("*", "22012"))
+            && (case.has_step("VIEW w AS", " WHERE ") || case.statement_has("6 / ("))
+    }),
+    ends("check-of-a-skipped-row", "PostgreSQL checks a new row before it notices that the old one is gone.", |case| {
+        case.is("success", "23502|23514|42501 row-level") && (case.has_waited() || case.statement_has("WITH x"))
+    }),
+    ends("two-faults", "The statement has several faults, and may name any.", |case| {
+        matches!(case.kind, Kind::Errors(_)) && (case.is(OF_ROWS, OF_ROWS) || case.is("42501", "25006"))
+    }),
+    goes_on(
+        "order-of-actions",
+        "An action changes its rows in the order of their own keys, and not of those that they refer to.",
+        |case| {
+            let sorted = |reply| {
+                let mut notices: Vec<_> = raised(reply).collect();
+                notices.sort_unstable();
+                notices
+            };
+            *case.kind == Kind::RaisedNotices
+                && case.program_has(ACTION)
+                && case.statement_has("DELETE FROM a|UPDATE a|INTO a|EXECUTE r")
+                && case.replies().is_some_and(|[ours, theirs]| sorted(ours) == sorted(theirs))
+        },
+    ),
+    ends("notices-before-an-error", "A statement that fails may have got further or less far.", |case| {
+        *case.kind == Kind::RaisedNotices && case.is("error", "error")
+    }),
+    ends(
+        "leftovers-of-a-failure",
+        "A statement that fails or waits may have drawn more or fewer values, and has taken and released no advisory lock.",
+        |case| {
+            *case.kind == Kind::Leftovers
+                && (case.is("error", "*")
+                    || case.answers[1] == &Answer::Waits
+                    || case.has_waited()
+                    || case.has_caught())
+        },
+    ),
+    ends(
+        "actions-before-triggers",
+        "All actions of foreign keys come before the first AFTER trigger, and PostgreSQL takes turns for each row.",
+        |case| {
+            case.program_has(ACTION)
+                && case.has_step("AFTER", " ON a FOR EACH ROW")
+                && case.statement_has(REMOVAL_OF_PARENT)
+                && *case.kind == Kind::RaisedNotices
+        },
+    ),
+    ends(
+        "values-before-triggers",
+        "A write draws from sequences for all its rows before its triggers, checks and RETURNING draw for the first.",
+        |case| {
+            let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
+            let others_draw = draws > 1 || case.has_step("WHEN (|CHECK (|fire_", "val(|poke(");
+            matches!(case.kind, Kind::Results | Kind::RaisedNotices)
+                && draws > 0
+                && others_draw
+                && case.statement_has("id > 0|id <= 2|id >= 2|), (")
+        },
+    ),
+    ends(
+        "trigger-fires-again",
+        "Under an action, PostgreSQL fires a BEFORE STATEMENT trigger once for the action and all statements within it.",
+        |case| {
+            *case.kind == Kind::RaisedNotices
+                && case.program_has(ACTION)
+                && case.has_step("TRIGGER whole BEFORE", " ON b")
+                && case.statement_has(REMOVAL_OF_PARENT)
+        },
+    ),
+    ends(
+        "cursor-with-effects",
+        "A query with a volatile function runs to its end when its cursor is opened.",
+        |case| case.has_step("DECLARE c", EFFECT) || case.statement_has("DECLARE c") && case.is("error", "success"),
+    ),
+    goes_on(
+        "end-of-a-portal",
+        "A portal that has sent its last row is complete, and not suspended once more.",
+        |case| {
+            let rows = |results: &[String]| {
+                results.iter().filter(|line| !line.starts_with(['s', 'S'])).cloned().collect::<Vec<_>>()
+            };
+            *case.kind == Kind::Results
+                && case.statement_has("\\execute")
+                && case.replies().is_some_and(|[ours, theirs]| rows(&ours.results) == rows(&theirs.results))
+        },
+    ),
+    goes_on(
+        "missing-warning",
+        "Orrery does not warn of a lock that was not held, of SET CONSTRAINTS without a transaction, or of a BEGIN that fails.",
+        |case| {
+            let is_missing = |notice: &&Report| {
+                ["don't own a lock", "SET CONSTRAINTS"].iter().any(|words| notice.message.contains(words))
+                    || notice.code == "25001" && case.is("25001", "*")
+            };
+            *case.kind == Kind::OwnNotices
+                && case.replies().is_some_and(|[ours, theirs]| {
+                    own(ours).count() + theirs.notices.iter().filter(is_missing).count() == own(theirs).count()
+                })
+        },
+    ),
+    goes_on("notices-of-a-schema-change", "Each server has its own remarks on a schema change.", |case| {
+        *case.kind == Kind::OwnNotices && case.statement_has(SCHEMA_CHANGE)
+    }),
+];

@@ -1,0 +1,86 @@
+//! Rules for what only one of the servers refuses.
+
+use super::{ACTION, EFFECT, Rule, ends};
+use crate::programs::difference::{Kind, raised};
+
+pub(super) static RULES: &[Rule] = &[
+    // What Orrery refuses.
+    ends("refused-by-name", "Orrery lacks the feature, and says so.", |case| case.is("0A000", "*")),
+    ends(
+        "view-with-effects",
+        "A query is read-only if it is in a STABLE function, or is a transaction whose own text does not write.",
+        |case| {
+            case.is("25006", "*")
+                && case.has_step("VIEW w AS", EFFECT)
+                && (case.status_before() == 'I' || case.program_has("peek("))
+        },
+    ),
+    ends("write-under-an-action", "The defaults, checks and WHEN under a foreign key's action cannot write.", |case| {
+        case.is("25006", "*") && case.program_has(ACTION) && case.program_has("DEFAULT poke|CHECK (poke|WHEN (poke")
+    }),
+    ends("grant-of-a-stranger", "Orrery refuses what PostgreSQL ignores with a warning.", |case| {
+        case.is("42501 does not own", "*") && case.statement_has("GRANT |REVOKE ")
+    }),
+    ends("recursive-view", "Orrery refuses to define what PostgreSQL refuses to read.", |case| case.is("42P19", "*")),
+    ends("column-of-a-view", "A column that a view reads keeps its name.", |case| {
+        case.is("2BP01 would become invalid|2BP01 would change", "*") && case.statement_has("RENAME")
+    }),
+    ends(
+        "cascade-to-an-expression",
+        "DROP DOMAIN CASCADE does not remove the defaults and checks that cast to the domain.",
+        |case| case.is("2BP01 depends on", "success") && case.statement_has("DROP DOMAIN d CASCADE"),
+    ),
+    ends(
+        "policy-before-the-condition",
+        "DO UPDATE checks the policies for the old row before its WHERE, which could show a hidden row.",
+        |case| case.is("42501 target row", "*") && case.statement_has("DO UPDATE") && case.statement_has(" WHERE t.v"),
+    ),
+    ends(
+        "mutable-domain",
+        "An index or generated column cannot cast to a domain whose check is not immutable.",
+        |case| case.is("42P17 is not immutable", "*") && case.statement_has("::d"),
+    ),
+    ends(
+        "orphan-of-a-trigger",
+        "A trigger that skips a foreign key's action leaves an orphan in PostgreSQL, and fails in Orrery.",
+        |case| case.is("23503", "*") && case.program_has(ACTION) && case.has_step("fire_", "RETURN NULL|NEW.u :="),
+    ),
+    ends(
+        "lock-at-the-end",
+        "The last statement of a query has no transaction for LOCK TABLE, and one before Sync may have one.",
+        |case| {
+            (case.is("25P01 LOCK TABLE", "success") || case.is("*", "25P01 LOCK TABLE"))
+                && case.statement_has(";LOCK TABLE|\\parse")
+        },
+    ),
+    // What only PostgreSQL refuses.
+    ends("limit-of-postgres", "The refusal protects a mechanism that Orrery does not have.", |case| {
+        case.is("*", "0A000|55006|55000 as arbiters|42P17 in policy|XX000 concurrently|23505 \"pg_")
+    }),
+    ends("sequence-of-a-column", "Whoever may insert into a table may use the sequences of its columns.", |case| {
+        case.is("*", "42501 for sequence a_z_seq")
+    }),
+    ends("unique-at-the-end", "An UPDATE without triggers checks unique keys when it has changed all rows.", |case| {
+        case.is("*", "23505") && case.statement_has("UPDATE |EXECUTE r") && case.statement_has("id > 0|id <= 2|id >= 2")
+    }),
+    ends(
+        "references-at-the-end",
+        "Foreign keys are checked after all parts and actions, and SET DEFAULT can be deferred.",
+        |case| {
+            let has_caught =
+                case.answers[1].reply().is_some_and(|reply| raised(reply).any(|notice| notice == "dp caught 23503"));
+            let has_parts = case.program_has(ACTION) && case.statement_has("WITH x|poke(");
+            (case.is("*", "23503") || has_caught) && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
+        },
+    ),
+    ends(
+        "rewritten-under-an-action",
+        "An action notices that a trigger has written its row only by the values.",
+        |case| {
+            case.is("success|27000", "success|27000")
+                && matches!(case.kind, Kind::Errors(_))
+                && case.program_has(ACTION)
+                && case.program_has("TRIGGER")
+        },
+    ),
+];
