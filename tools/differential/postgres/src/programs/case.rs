@@ -61,6 +61,13 @@ impl Case<'_> {
         has(self.statement(), words)
     }
 
+    /// Whether Orrery has returned more rows or tags than PostgreSQL. To have prepared a statement does not count.
+    pub fn has_run_further(&self) -> bool {
+        let is_result = |line: &&String| !line.starts_with(char::is_lowercase) && *line != "PREPARE";
+        let results = |reply: &Reply| reply.results.iter().filter(is_result).count();
+        self.replies().is_some_and(|[ours, theirs]| results(ours) > results(theirs))
+    }
+
     pub fn has_waited(&self) -> bool {
         self.sent(self.session).next().is_some_and(|(at, _)| at + 1 < self.steps.len())
     }

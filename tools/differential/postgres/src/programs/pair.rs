@@ -92,7 +92,7 @@ impl Pair {
         Ok(run)
     }
 
-    /// A difference of one session can cause those of the others. So one rule that ends the program is enough.
+    /// A difference of one session can cause those of the others. So a rule that ends the program also covers them.
     async fn judge_last(&mut self, steps: &[Played], tolerated: &mut Vec<&'static Rule>) -> Result<End> {
         let (played, mut end) = (steps.last().expect("a step was played"), End::Complete);
         let leftovers_differ = self.leftovers_differ(played).await?;
@@ -102,12 +102,13 @@ impl Pair {
                 let lock =
                     if kind == Kind::OnlyOrreryWaits { self.awaited_lock(session).await? } else { String::new() };
                 let rule = match rules::find(&Case { steps, session, kind: &kind, answers, lock: &lock }) {
-                    Some(Rule { then: Then::MustNotCommit, .. }) if self.commits(session, answers[0]).await? => None,
+                    Some(Rule { then: Then::MustNotCommit, .. }) if self.commits(session, answers).await? => None,
                     rule => rule,
                 };
                 tolerated.extend(rule);
                 match rule {
                     Some(Rule { then: Then::GoesOn, .. }) => {}
+                    Some(_) if matches!(&end, End::Mismatch(earlier) if earlier.session == session) => {}
                     Some(_) => return Ok(End::Tolerated),
                     None if matches!(end, End::Complete) => {
                         end = End::Mismatch(Box::new(Mismatch {
@@ -124,14 +125,14 @@ impl Pair {
         Ok(end)
     }
 
-    /// Lets Orrery try to commit the transaction of a session, which has given this answer. Says whether that has stored anything.
-    async fn commits(&mut self, session: usize, answer: &Answer) -> Result<bool> {
+    /// Lets Orrery try to commit the transaction of a session, if these answers show that it has written. Says whether it could.
+    async fn commits(&mut self, session: usize, [ours, theirs]: [&Answer; 2]) -> Result<bool> {
         let writes = |reply: &Reply| {
             let is_tag =
                 |line: &&String| ["INSERT", "UPDATE", "DELETE", "MERGE"].iter().any(|tag| line.starts_with(tag));
-            reply.error.is_none() && reply.results.iter().filter(is_tag).any(|tag| !tag.ends_with(" 0"))
+            reply.results.iter().filter(is_tag).any(|tag| !tag.ends_with(" 0"))
         };
-        if !answer.reply().is_some_and(writes) {
+        if ours.code().is_some() || !ours.reply().is_some_and(writes) && theirs.code() != Some("40001") {
             return Ok(false);
         }
         let answers = self.orrery.play(&Step { session, text: "COMMIT".to_owned() }).await?;

@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 use commands::Progress;
 use serde_json::json;
 
-use super::script::{Program, Step};
+use super::script::{Action, Program, Step};
 use super::server::{Answer, Server};
 use crate::grammar::Grammar;
 
@@ -49,12 +49,16 @@ struct Leak {
     answers: [Answer; 2],
 }
 
-async fn play(server: &mut Server, program: &Program, [first, second]: [&str; 2]) -> Result<Transcript> {
+fn with_secrets(program: &Program, [first, second]: [&str; 2]) -> Program {
+    let fill = |step: &Step| Step { text: step.text.replace("~1", first).replace("~2", second), ..*step };
+    Program(program.0.iter().map(fill).collect())
+}
+
+async fn play(server: &mut Server, program: &Program, secrets: [&str; 2]) -> Result<Transcript> {
     server.reset().await?;
     let mut transcript = Vec::new();
-    for Step { session, text } in &program.0 {
-        let step = Step { session: *session, text: text.replace("~1", first).replace("~2", second) };
-        transcript.push(std::mem::take(&mut server.play(&step).await.context(step.text)?[*session]));
+    for step in with_secrets(program, secrets).0 {
+        transcript.push(std::mem::take(&mut server.play(&step).await.context(step.text)?[step.session]));
     }
     Ok(transcript)
 }
@@ -78,7 +82,10 @@ async fn judge([orrery, postgres]: &mut [Server; 2], program: &Program) -> Resul
     let first = ours(0).await?;
     let of = |session| (0..program.0.len()).filter(move |&at| program.0[at].session == session);
     // In PostgreSQL, a change that waits for the guest hides nothing either, so its answers prove nothing.
-    if of(OWNER).any(|at| theirs[at].reply().is_none() || has_succeeded(&theirs[at]) != has_succeeded(&first[at])) {
+    let goes_otherwise =
+        |at: usize| theirs[at].reply().is_none() || has_succeeded(&theirs[at]) != has_succeeded(&first[at]);
+    // Only Orrery has positions.
+    if of(OWNER).filter(|&at| !matches!(program.0[at].action(), Ok(Action::KeepPast(_)))).any(goes_otherwise) {
         return Ok(Verdict::NotHidden);
     }
     let second = ours(1).await?;
@@ -111,7 +118,11 @@ pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>
             Verdict::Leak(leak) => {
                 leaks += 1;
                 program.0.truncate(leak.step + 1);
-                examples.extend((examples.len() < EXAMPLES).then_some((number, program, leak.answers)));
+                examples.extend((examples.len() < EXAMPLES).then_some((
+                    number,
+                    with_secrets(&program, VARIANTS[0]),
+                    leak.answers,
+                )));
             }
         }
         progress.advance(1);
@@ -134,7 +145,7 @@ pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>
         for (number, program, answers) in &examples {
             write!(out, "-- a leak (--seed {seed} --secrets {number}..{})\n{program}", number + 1)?;
             for ([first, second], answer) in VARIANTS.iter().zip(answers) {
-                writeln!(out, "--   with ~1 = {first} and ~2 = {second}: {answer}")?;
+                writeln!(out, "--   with the secrets {first} and {second}: {answer}")?;
             }
             writeln!(out)?;
         }

@@ -1,9 +1,10 @@
 //! The differences from PostgreSQL that are tolerated, each with a name and its reason.
 //!
 //! Tolerances have a direction. Orrery may refuse, wait or abort where PostgreSQL goes on. It may go on where PostgreSQL waits or fails
-//! only if no data shows it. The summary counts each rule, so one that excuses too much stands out.
+//! only for the reasons below, and never where PostgreSQL denies a privilege, with one exception for sequences.
 //!
-//! A rule recognises its circumstances by the errors and the locks that the servers name, and by the words of `programs.txt`.
+//! A rule recognises its circumstances by the errors and the locks that the servers name, and by the words of `programs.txt`. So it can
+//! excuse more than its reason says. The summary counts each rule.
 
 mod concurrency;
 mod order;
@@ -16,7 +17,7 @@ pub enum Then {
     /// Both servers still have the same state.
     GoesOn,
     Ends,
-    /// The program ends. If the statement has reported written rows, Orrery must also refuse to commit them with `40001`.
+    /// The program ends. If the statement has reported written rows, or PostgreSQL a conflict, Orrery's COMMIT must fail with `40001`.
     MustNotCommit,
 }
 
@@ -31,9 +32,12 @@ pub fn all() -> impl Iterator<Item = &'static Rule> {
     [refusals::RULES, order::RULES, concurrency::RULES].into_iter().flatten()
 }
 
-/// The first rule that applies. None does to an internal error, or to a statement that does not end.
+/// The first rule that applies. None does to an internal error, a missing check of privileges, or a statement that does not end.
 pub fn find(case: &Case<'_>) -> Option<&'static Rule> {
-    all().filter(|_| *case.kind != Kind::Endless && !case.is("XX", "*")).find(|rule| (rule.applies)(case))
+    let lacks_a_check =
+        case.is("success", "42501 permission denied") && !case.is("*", DENIED_SEQUENCE) && case.has_run_further();
+    let is_grave = *case.kind == Kind::Endless || case.is("XX", "*") || lacks_a_check;
+    all().find(|rule| !is_grave && (rule.applies)(case))
 }
 
 const fn ends(name: &'static str, reason: &'static str, applies: fn(&Case<'_>) -> bool) -> Rule {
@@ -49,6 +53,9 @@ const FIXED_SNAPSHOT: &str = "REPEATABLE READ|SERIALIZABLE";
 const WRITE: &str = "INSERT |UPDATE |DELETE |MERGE |poke(|act(|listed(|EXECUTE r";
 const EFFECT: &str = "poke(|val(|pg_notify(|set_config(|advisory_";
 const REMOVAL_OF_PARENT: &str = "DELETE FROM a|UPDATE a t SET id|MERGE INTO a|SET id = t.id";
+const DENIED_SEQUENCE: &str = "42501 for sequence a_z_seq";
+const SEVERAL_ROWS: &str = "id > 0|id <= 2|id >= 2|), (";
+const ROUTINE: &str = "poke(|peek(|listed(|DO $$|CALL |EXECUTE r";
 const ACTION: &str = "ON DELETE CASCADE|ON DELETE SET|ON UPDATE CASCADE|ON UPDATE SET";
 /// The errors that depend on the rows, and so on the order in which a statement handles them.
 const OF_ROWS: &str = "21|22|23|27|54001|55000|P0001|42501 row-level";
@@ -103,12 +110,21 @@ mod tests {
             ("(2)", "42501 permission denied for table a"),
             ("23505 duplicate", "42501 permission denied for table a"),
             ("(2)", "23514 check"),
+            ("(2)", "23505 duplicate"),
+            ("23502 null", "23505 duplicate"),
             ("40001 changed", "(2)"),
             ("endless", "0A000 refused"),
             ("XX000 internal", "0A000 refused"),
         ] {
             assert_eq!(rule(script, orrery, postgres), None, "{orrery} instead of {postgres}");
         }
+    }
+
+    #[test]
+    fn a_wide_rule_excuses_no_missing_privilege() {
+        let script = "DECLARE c CURSOR FOR SELECT poke(1);\nSELECT * FROM a;";
+        assert_eq!(rule(script, "(1)", "(2)"), Some("cursor-with-effects"));
+        assert_eq!(rule(script, "(1)", "42501 permission denied for table a"), None);
     }
 
     #[test]

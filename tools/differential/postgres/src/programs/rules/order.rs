@@ -1,6 +1,6 @@
 //! Rules for the order of work within one statement, and for the messages that tell of it.
 
-use super::{ACTION, EFFECT, OF_ROWS, REMOVAL_OF_PARENT, Rule, SCHEMA_CHANGE, ends, goes_on};
+use super::{ACTION, EFFECT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, SEVERAL_ROWS, ends, goes_on};
 use crate::programs::difference::{Kind, own, raised};
 use crate::programs::server::Answer;
 use crate::programs::wire::Report;
@@ -38,9 +38,19 @@ pub(super) static RULES: &[Rule] = &[
     ends("check-of-a-skipped-row", "PostgreSQL checks a new row before it notices that the old one is gone.", |case| {
         case.is("success", "23502|23514|42501 row-level") && (case.has_waited() || case.statement_has("WITH x"))
     }),
-    ends("two-faults", "The statement has several faults, and may name any.", |case| {
-        matches!(case.kind, Kind::Errors(_)) && (case.is(OF_ROWS, OF_ROWS) || case.is("42501", "25006"))
-    }),
+    ends(
+        "two-faults",
+        "The statement has several rows, parts or pieces of code, and may name the fault of any.",
+        |case| {
+            let has_parts = case.statement_has(SEVERAL_ROWS)
+                || case.statement_has(ROUTINE)
+                || case.statement_has("WITH x|val(|6 / (|calc(");
+            let may_have_two =
+                has_parts || case.program_has("CHECK|TRIGGER|POLICY|INDEX i|ADD g|SET DEFAULT|SET NOT NULL");
+            matches!(case.kind, Kind::Errors(_))
+                && (case.is(OF_ROWS, OF_ROWS) && may_have_two || case.is("42501", "25006"))
+        },
+    ),
     goes_on(
         "order-of-actions",
         "An action changes its rows in the order of their own keys, and not of those that they refer to.",
@@ -89,7 +99,7 @@ pub(super) static RULES: &[Rule] = &[
             matches!(case.kind, Kind::Results | Kind::RaisedNotices)
                 && draws > 0
                 && others_draw
-                && case.statement_has("id > 0|id <= 2|id >= 2|), (")
+                && case.statement_has(SEVERAL_ROWS)
         },
     ),
     ends(

@@ -1,6 +1,6 @@
 //! Rules for what only one of the servers refuses.
 
-use super::{ACTION, EFFECT, Rule, ends};
+use super::{ACTION, DENIED_SEQUENCE, EFFECT, REMOVAL_OF_PARENT, ROUTINE, Rule, SEVERAL_ROWS, ends};
 use crate::programs::difference::{Kind, raised};
 
 pub(super) static RULES: &[Rule] = &[
@@ -58,11 +58,22 @@ pub(super) static RULES: &[Rule] = &[
         case.is("*", "0A000|55006|55000 as arbiters|42P17 in policy|XX000 concurrently|23505 \"pg_")
     }),
     ends("sequence-of-a-column", "Whoever may insert into a table may use the sequences of its columns.", |case| {
-        case.is("*", "42501 for sequence a_z_seq")
+        case.is("*", DENIED_SEQUENCE)
     }),
-    ends("unique-at-the-end", "An UPDATE without triggers checks unique keys when it has changed all rows.", |case| {
-        case.is("*", "23505") && case.statement_has("UPDATE |EXECUTE r") && case.statement_has("id > 0|id <= 2|id >= 2")
-    }),
+    ends(
+        "unique-at-the-end",
+        "An UPDATE without triggers checks unique keys when it has changed all rows, so it can shift them.",
+        |case| {
+            let shifts = |text: &str| {
+                text.contains("SET v = v + 1")
+                    || text.contains("SET v = ") && text.contains("t.v")
+                    || text.contains("SET id = id")
+            };
+            case.is("*", "23505")
+                && (shifts(case.statement()) && case.statement_has(SEVERAL_ROWS)
+                    || case.statement_has("EXECUTE r") && case.has_step("PREPARE r", "SET v = v + 1"))
+        },
+    ),
     ends(
         "references-at-the-end",
         "Foreign keys are checked after all parts and actions, and SET DEFAULT can be deferred.",
@@ -70,7 +81,12 @@ pub(super) static RULES: &[Rule] = &[
             let has_caught =
                 case.answers[1].reply().is_some_and(|reply| raised(reply).any(|notice| notice == "dp caught 23503"));
             let has_parts = case.program_has(ACTION) && case.statement_has("WITH x|poke(");
-            (case.is("*", "23503") || has_caught) && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
+            let runs_code = case.statement_has(ROUTINE) || case.program_has("TRIGGER");
+            let removes_parent =
+                case.statement_has(REMOVAL_OF_PARENT) || runs_code && case.program_has(REMOVAL_OF_PARENT);
+            (case.is("*", "23503") || has_caught)
+                && removes_parent
+                && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
         },
     ),
     ends(
