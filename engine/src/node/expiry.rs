@@ -38,9 +38,20 @@ impl Node {
         let due = first_transaction_at((oldest / retention).saturating_sub(1).min(needed) * retention);
         if (due > expiry.horizon || expiry.next.is_some()) && self.gateway.has_space(0) {
             let horizon = expiry.next.map_or(due, |_| expiry.horizon);
+            // A pass with the new horizon would go on where that command stops, and so leave out the first records.
+            if expiry.next.is_none() && self.awaits_expiry_below(horizon) {
+                return Ok(());
+            }
             let command = Command::Expire { horizon, records: RECORDS.get() as u32 };
             self.leader.propose(command.encode().map_err(storage::Error::from)?, &mut self.raft);
         }
         Ok(())
+    }
+
+    /// Whether the log has a command with an earlier horizon that is not applied yet.
+    fn awaits_expiry_below(&self, new: u64) -> bool {
+        let unapplied = self.raft.entries(self.machine.applied() + 1, self.raft.last_index());
+        let mut commands = unapplied.iter().filter_map(|entry| entry.payload.command());
+        commands.any(|bytes| matches!(Command::decode(bytes), Ok(Command::Expire { horizon, .. }) if horizon < new))
     }
 }
