@@ -108,7 +108,7 @@ impl Catalog<'_> {
         Some(format!("{TEMPORARY}_{}", self.variables?.temporary()?))
     }
 
-    /// Leaves out the schemas on which the user lacks USAGE. As in PostgreSQL, a search passes them.
+    /// Leaves out the schemas on which the user lacks USAGE. As in PostgreSQL, a search skips them.
     fn usable(&self, schemas: Vec<String>) -> Result<Vec<String>> {
         if self.is_in_stored.get() || self.is_superuser()? {
             return Ok(schemas);
