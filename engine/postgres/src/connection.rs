@@ -18,7 +18,7 @@ use crate::cancel::Canceller;
 use crate::client::Client;
 use crate::conversation::Conversation;
 use crate::failure::Failure;
-use crate::guard::{self, Guard, Patience};
+use crate::guard::{Guard, Patience};
 use crate::login;
 use crate::message::{Backend, CancelKey};
 use crate::monitor::{Arrival, Monitor, Origin, Signal};
@@ -134,11 +134,6 @@ impl Connection {
             let reset = async { login::set_password(&mut Session::connect(port).await?, &password).await };
             reset.await.err()?.into_report().map(Report::into_sql)
         })
-    }
-
-    /// Tells a client at once that the server has more than `limit` connections, and reads nothing.
-    pub fn refusing(limit: usize) -> Self {
-        Self::new(move |port| fail(Wire::new(port, Peer::Remote), guard::too_many_connections(limit)))
     }
 
     /// Sends a client this error at once, and reads nothing.

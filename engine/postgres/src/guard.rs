@@ -82,7 +82,7 @@ impl Guard {
     }
 }
 
-pub fn too_many_connections(limit: usize) -> Report {
+fn too_many_connections(limit: usize) -> Report {
     Report::error(SqlState::TOO_MANY_CONNECTIONS, format!("too many connections: max_connections is {limit}"))
         .with_hint("close other connections, or raise the setting")
 }

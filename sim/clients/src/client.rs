@@ -266,14 +266,6 @@ impl Client {
         self.options.sessions.or_else(|| self.scenario.as_ref()?.clients()).unwrap_or(DEFAULT_SESSIONS)
     }
 
-    /// The result needs a [check](Self::check).
-    #[must_use]
-    pub fn with_sessions(&self, sessions: u32) -> Self {
-        let mut client = self.clone();
-        client.options.sessions = Some(sessions);
-        client
-    }
-
     /// The same client at this level, if it runs scripts and neither file names a level. Workers choose theirs.
     pub fn with_drawn_isolation(&self, level: IsolationLevel) -> Option<Self> {
         let file = self.scenario.as_ref()?;

@@ -1,6 +1,6 @@
 //! The file `tools/plants/results.tsv`: a line for each bug, with its figures and the method that has measured them.
 //!
-//! Tabs separate the fields, and `-` stands for a missing value. `tools/plants/table` and `tools/plants/check` read the file too.
+//! Tabs separate the fields, and `-` stands for a missing value. `tools/plants/table` reads the file too.
 
 use std::collections::BTreeMap;
 use std::fs;

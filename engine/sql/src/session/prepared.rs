@@ -120,14 +120,8 @@ impl Prepared {
         }
     }
 
-    /// Keeps the text that the client has sent, for `current_query()`. Without a text, that function returns NULL.
-    #[must_use]
-    pub fn with_text(self, text: Arc<str>) -> Self {
-        Self { text: Some(text), number: None, ..self }
-    }
-
-    /// Like [`Prepared::with_text`], and promises that this is the statement with that number in the text. Only then can its
-    /// results be cached.
+    /// Keeps the text that the client has sent, and promises that this is the statement with that number in the text. Without a
+    /// text, `current_query()` returns NULL and no result is cached.
     #[must_use]
     #[doc(hidden)]
     pub fn parsed_from(self, text: Arc<str>, number: usize) -> Self {

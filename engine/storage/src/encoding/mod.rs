@@ -6,7 +6,7 @@ pub mod value;
 /// Why encoding or decoding failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// A key is invalid, or its type cannot be a key.
+    /// The bytes are no key of the expected layout.
     #[error("invalid key: {0}")]
     Key(String),
     #[error("invalid value: {0}")]

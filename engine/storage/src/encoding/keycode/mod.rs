@@ -1,65 +1,12 @@
-//! Keycode: encodes keys so that their bytes sort like their values.
+//! Keycode: the parts of keys that all layers share.
 //!
-//! This is a serde format. It is not self-describing: a key can only be decoded as the type that it was encoded from.
-//! The order is that of a derived `Ord`: field by field, variant by variant, and sequences element by element, with a
-//! prefix first.
-//!
-//! | type | encoding |
-//! |---|---|
-//! | `bool` | one byte, 0 or 1 |
-//! | unsigned integers | big-endian |
-//! | signed integers | big-endian, sign bit flipped |
-//! | floats | big-endian bits: all flipped when negative, else the sign bit (IEEE 754 total order) |
-//! | strings, byte strings | each 0x00 followed by 0xff; ended by 0x00 0x00 |
-//! | `Option` | 0, or 1 and the value |
-//! | tuples, structs | one field after the other |
-//! | sequences | 1 before each element; ended by 0 |
-//! | enums | the variant's index as one byte, then its content |
-//!
-//! Maps cannot be keys. The approach follows FoundationDB's tuple layer and toydb's keycode.
-
-mod de;
-mod ser;
+//! Keys are compared as bytes. So a byte string inside a key must end in a way that keeps its order: each 0x00 is followed by 0xff,
+//! and 0x00 0x00 ends it. The approach follows FoundationDB's tuple layer and toydb's keycode.
 
 use std::ops::Bound;
 
-use serde::{Deserialize, Serialize};
-
 use super::Error;
 use crate::KeyRange;
-
-impl serde::ser::Error for Error {
-    fn custom<T: std::fmt::Display>(message: T) -> Self {
-        Self::Key(message.to_string())
-    }
-}
-
-impl serde::de::Error for Error {
-    fn custom<T: std::fmt::Display>(message: T) -> Self {
-        Self::Key(message.to_string())
-    }
-}
-
-pub fn serialize<T: Serialize + ?Sized>(key: &T) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::with_capacity(32);
-    serialize_into(&mut bytes, key)?;
-    Ok(bytes)
-}
-
-/// Appends an encoded key to `bytes`.
-pub fn serialize_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, key: &T) -> Result<(), Error> {
-    key.serialize(&mut ser::Serializer { bytes })
-}
-
-/// Decodes a key. Fails if bytes are left over.
-pub fn deserialize<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
-    let mut deserializer = de::Deserializer { bytes };
-    let key = T::deserialize(&mut deserializer)?;
-    match deserializer.bytes.len() {
-        0 => Ok(key),
-        n => Err(Error::Key(format!("{n} bytes are left over"))),
-    }
-}
 
 /// The range of all keys that start with `prefix`.
 pub fn prefix_range(prefix: &[u8]) -> KeyRange {
@@ -104,14 +51,7 @@ pub fn escape_into(bytes: &mut Vec<u8>, content: &[u8]) {
     bytes.extend_from_slice(&[0x00, 0x00]);
 }
 
-/// Reads an escaped byte string up to its terminator. Returns its content, and the bytes that follow.
-pub fn unescape(bytes: &[u8]) -> Result<(Vec<u8>, &[u8]), Error> {
-    let mut content = Vec::new();
-    let rest = unescape_into(&mut content, bytes)?;
-    Ok((content, rest))
-}
-
-/// Like [`unescape`], but appends the content to a buffer. Returns the bytes that follow.
+/// Reads an escaped byte string up to its terminator, and appends its content to a buffer. Returns the bytes that follow.
 pub fn unescape_into<'a>(content: &mut Vec<u8>, bytes: &'a [u8]) -> Result<&'a [u8], Error> {
     let mut rest = bytes;
     loop {
