@@ -152,8 +152,8 @@ impl Catalog<'_> {
     pub fn reaches_information(&self, name: &str) -> Result<bool> {
         let path = self.with_temporary(self.whole_path());
         let Some(place) = path.iter().position(|schema| schema == INFORMATION) else { return Ok(false) };
-        for earlier in &path[..place] {
-            if self.object(&QualifiedName::new(earlier, name))?.is_some() {
+        for earlier in self.usable(path[..place].to_vec())? {
+            if self.object(&QualifiedName::new(&earlier, name))?.is_some() {
                 return Ok(false);
             }
         }

@@ -20,6 +20,7 @@ pub(super) fn missing(kind: &str, name: &ast::Name) -> Failure {
     let state = match &*kind {
         "sequence" | "view" | "index" => SqlState::UNDEFINED_TABLE,
         "function" | "procedure" | "routine" => SqlState::UNDEFINED_FUNCTION,
+        "column" => SqlState::UNDEFINED_COLUMN,
         _ => SqlState::UNDEFINED_OBJECT,
     };
     Error::new(state, format!("there is no {kind} {:?}", name.resolved())).at(name.position.0).into()
