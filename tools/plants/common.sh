@@ -19,7 +19,7 @@ snapshot() {
     [ "$(git -C "$copy" rev-parse FETCH_HEAD)" != "$(git -C "$copy" rev-parse -q --verify HEAD)" ]; then
     git -C "$copy" update-ref --no-deref HEAD FETCH_HEAD
   fi
-  # Git then names the function of each hunk. `tools/plants/run` looks for these names in the report of a failure.
+  # Git then names the function of each hunk, and `tools/plants/diagnose` asks it for the function of a bug.
   mkdir -p "$copy/.git/info"
   echo '*.rs diff=function' >"$copy/.git/info/attributes"
   git -C "$copy" config diff.function.xfuncname '^[^/]*(fn [a-z0-9_]+)[(<]'

@@ -1,4 +1,4 @@
-//! Checks the folder `tools/plants/`: that its patches fit the source and stay out of it, that its lists and tables agree, and
+//! Checks the folder `tools/plants/`: that its patches fit the source and stay out of it, that its lists agree, and
 //! that `tools/plants/carry` refits patches. Whether each patch compiles and is a bug is up to `tools/plants/prove`.
 
 #![expect(clippy::disallowed_methods, reason = "reads files of the repository")]
@@ -76,7 +76,7 @@ fn the_engine_has_no_planted_bug() {
 }
 
 #[test]
-fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
+fn every_bug_is_in_the_series_and_has_a_header_and_a_switch() {
     let folder = root().join("tools/plants");
     let name_of = |path: &Path| path.strip_prefix(&folder).unwrap().with_extension("").to_str().unwrap().to_string();
     let series = read("tools/plants/series");
@@ -97,23 +97,6 @@ fn every_bug_is_in_the_series_and_has_a_header_a_switch_and_results() {
     for trace in files(&folder.join("traces"), "json") {
         assert!(bugs.contains(trace.file_stem().unwrap().to_str().unwrap()), "{} has no bug", trace.display());
     }
-    // These folders are measured by `tools/plants/hunt`.
-    let hunted = series.lines().filter(|line| {
-        ["blind-", "repaired/", "operations/", "shortcuts/"].iter().any(|folder| line.starts_with(folder))
-    });
-    let bugs = &bugs - &hunted.filter_map(|line| line.rsplit('/').next()).collect();
-    let results = read("tools/plants/results.tsv");
-    let measured: BTreeSet<&str> = results.lines().skip(1).filter_map(|line| line.split('\t').next()).collect();
-    assert_eq!(
-        bugs, measured,
-        "the bugs, and those of tools/plants/results.tsv; tools/plants/run NAME measures a new bug"
-    );
-}
-
-#[test]
-fn the_summary_in_the_readme_is_made_from_the_results() {
-    let (code, output) = shell(&root(), "tools/plants/table --check");
-    assert_eq!(code, 0, "{output}");
 }
 
 /// Runs commands in a folder, and returns the exit code with all that they have printed.

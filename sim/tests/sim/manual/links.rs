@@ -81,7 +81,7 @@ fn is_broken_link(page: &Path, link: &str) -> bool {
     !root().join(&target).exists() || anchor.is_some_and(|anchor| !Page::parse(&read(&target)).anchors.contains(anchor))
 }
 
-/// A word of code is a path if it begins with a folder of the repository, like `tools/plants/run`. The name of a Rust file may
+/// A word of code is a path if it begins with a folder of the repository, like `tools/plants/hunt`. The name of a Rust file may
 /// lack its first folders, like `node/past.rs`. Capitals mark a placeholder, as in `traces/NAME`.
 fn is_missing_path(word: &str, files: &[PathBuf]) -> bool {
     let is_plain = word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "/._-".contains(c));
