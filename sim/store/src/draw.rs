@@ -15,7 +15,7 @@ use sim_harness::knobs::Knobs;
 
 use super::faults::Faults;
 use super::keys::KeySet;
-use super::{Operation, Options, Scenario, workload};
+use super::{Options, Scenario, workload};
 use sim_hardware::draw::Draw;
 use sim_hardware::draw::below;
 use sim_hardware::draw::chance;
@@ -54,7 +54,7 @@ fn episode(source: &Source, overrides: &Overrides, count: usize, is_first: bool)
     if !classes.contains(&Class::FullDisk) && overrides.classes(&again, &[]).contains(&Class::FullDisk) {
         classes.push(Class::FullDisk);
     }
-    let mut plan = short_plan(source, &classes, &[]);
+    let mut plan = short_plan(source, &classes);
     let random = &mut source.stream("store", 0);
     let keys: u16 = choose(random, &[8, 24, 48, 48, 96, 96, 96, 192, 192, 768]);
     let prefix = choose(random, &[0, 0, 0, 0, 6, 22, 22, 40, 58, 70]);
@@ -77,7 +77,7 @@ fn episode(source: &Source, overrides: &Overrides, count: usize, is_first: bool)
 }
 
 /// Draws a few lives with one configuration.
-pub(super) fn short_plan(source: &Source, classes: &[Class], operations: &[Operation]) -> Scenario {
+fn short_plan(source: &Source, classes: &[Class]) -> Scenario {
     let random = &mut source.stream("options", 0);
     let kind = kind(source);
     let options = |drive: &Drive| Options {
@@ -91,7 +91,7 @@ pub(super) fn short_plan(source: &Source, classes: &[Class], operations: &[Opera
         defers_writes: false,
         episodes: Vec::new(),
     };
-    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, operations)
+    Plan::draw_from(source.seed(), |name| source.stream(name, 0), classes, options, &[])
 }
 
 /// The shares follow the amount of code.

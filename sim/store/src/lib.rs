@@ -21,7 +21,7 @@ mod workload;
 use std::num::NonZeroU16;
 
 use engine::probe::Probe;
-use engine::storage::{self, AnyStorage, PluginEngine, PluginStorage, Storage};
+use engine::storage::{AnyStorage, PluginEngine, PluginStorage};
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
@@ -33,8 +33,7 @@ use sim_core::{Description, Played, Purpose, System};
 use self::keys::KeySet;
 use self::run::Target;
 use sim_core::host::stacks;
-use sim_hardware::disk::{Effect, SimDisk};
-use sim_hardware::draw::below;
+use sim_hardware::disk::Effect;
 use sim_harness::Configurations;
 use sim_harness::Engine;
 use sim_harness::Overrides;
@@ -86,28 +85,6 @@ pub struct Options {
 const LONGEST_PADDING: u64 = 2_000;
 
 impl Store {
-    /// Draws a short scenario with one configuration, and faults of these classes. Without `operations`, the seed decides
-    /// their number.
-    pub fn draw_with(seed: u64, classes: &[Class], operations: Option<usize>) -> Scenario {
-        let source = Source::of_seed(seed);
-        let random = &mut source.stream("store", 0);
-        let count = 20 + below(random, 140) as usize;
-        let keys = 8 << below(random, 9);
-        draw::short_plan(&source, classes, &workload::draw(random, operations.unwrap_or(count), keys))
-    }
-
-    /// Plays a scenario on any store, instead of the one that the scenario names.
-    pub fn play_on<S: Storage + 'static>(
-        scenario: &Scenario,
-        purpose: Purpose,
-        open: fn(&Options, SimDisk) -> Result<S, storage::Error>,
-    ) -> Played<()> {
-        machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
-            let open = |options: &Options, disk, _| open(options, disk);
-            run::run(&machine, scenario, Target { open: &open, as_built_in: None }).await
-        })
-    }
-
     /// Plays a scenario on the engine of a plugin, instead of the one that the scenario names. The disk may be encrypted.
     pub fn play_plugin(scenario: &Scenario, purpose: Purpose, engine: PluginEngine) -> Played<()> {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
@@ -115,7 +92,7 @@ impl Store {
                 let disk = options.engine.unlock(&disk)?;
                 PluginStorage::open(disk, "data", engine).map(AnyStorage::Plugin)
             };
-            run::run(&machine, scenario, Target { open: &open, as_built_in: None }).await
+            run::run(&machine, scenario, Target { open: &open, is_plugin: true }).await
         })
     }
 }
@@ -189,7 +166,7 @@ impl System for Store {
         machine::play(SUBJECT, scenario, purpose, async move |machine, scenario| {
             let open =
                 |options: &Options, disk, freshness| options.engine.open_as(&disk, freshness, options.defers_writes);
-            run::run(&machine, scenario, Target { open: &open, as_built_in: Some(|store| store) }).await
+            run::run(&machine, scenario, Target { open: &open, is_plugin: false }).await
         })
     }
 

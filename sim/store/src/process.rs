@@ -16,16 +16,16 @@ use sim_core::verdict::Verdict;
 use super::operation::{Operation, Write};
 use super::readers::read_together;
 use super::reads::{self, Answers, HeldBlock};
-use super::run::{BuiltIn, READS, Run, Stop};
+use super::run::{READS, Run, Stop};
 
 /// Background work on an idle store ends within so many steps.
 const MOST_STEPS: usize = 200_000;
 
 /// Work that is under way has the position at which it began.
-pub(super) struct Process<'a, 'run, S> {
-    run: &'a mut Run<'run, S>,
+pub(super) struct Process<'a, 'run> {
+    run: &'a mut Run<'run>,
     /// Shared only while several threads read.
-    store: Rc<S>,
+    store: Rc<AnyStorage>,
     flush: Option<(Flushing, usize)>,
     checkpoint: Option<(Checkpoint, usize)>,
     shrink: Option<usize>,
@@ -34,17 +34,17 @@ pub(super) struct Process<'a, 'run, S> {
     promised: usize,
 }
 
-impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
-    pub fn new(run: &'a mut Run<'run, S>, store: S) -> Self {
+impl<'a, 'run> Process<'a, 'run> {
+    pub fn new(run: &'a mut Run<'run>, store: AnyStorage) -> Self {
         Self { run, store: Rc::new(store), flush: None, checkpoint: None, shrink: None, block: None, promised: 0 }
     }
 
-    pub fn store(&mut self) -> &mut S {
+    pub fn store(&mut self) -> &mut AnyStorage {
         Rc::get_mut(&mut self.store).expect("all readers have ended")
     }
 
-    fn built_in(&self) -> Option<&BuiltIn> {
-        self.run.target.as_built_in.map(|cast| cast(&self.store))
+    fn built_in(&self) -> Option<&AnyStorage> {
+        (!self.run.target.is_plugin).then_some(&self.store)
     }
 
     fn is_behind(&self) -> bool {
@@ -59,7 +59,7 @@ impl<'a, 'run, S: Storage + 'static> Process<'a, 'run, S> {
     }
 
     /// Reads an undamaged store without faults, and leaves its caches as they are.
-    fn observe<T>(&self, read: impl FnOnce(&S) -> T) -> T {
+    fn observe<T>(&self, read: impl FnOnce(&AnyStorage) -> T) -> T {
         scheduled(|| match self.built_in().filter(|_| self.run.machine.damage().is_none()) {
             Some(store) => self.run.causes.disk.unseen(|| store.unnoticed(|| read(&self.store))),
             None => read(&self.store),

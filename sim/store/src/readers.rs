@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
-use engine::storage::{Error, Flushing, Storage};
+use engine::storage::{AnyStorage, Error, Flushing};
 use sim_core::machine::scaled;
 use sim_core::{tasks, threads};
 
@@ -22,8 +22,8 @@ const TIMEOUT_NS: u64 = 200_000_000;
 type Outcome = Result<Vec<Answers>, Error>;
 
 /// Gives each read a thread. `None` if they do not end.
-pub(super) async fn read_together<S: Storage + 'static>(
-    store: &Rc<S>,
+pub(super) async fn read_together(
+    store: &Rc<AnyStorage>,
     model: &Model,
     reads: &[Operation],
     flush: Option<Flushing>,

@@ -37,14 +37,11 @@ pub const FLUSHES_LOST: &str = "flushes lost to a misdirected write";
 /// evidence.
 const DAMAGED_STARTS: usize = 2;
 
-pub(super) type BuiltIn = AnyStorage;
-type Open<'a, S> = &'a dyn Fn(&Options, SimDisk, Freshness) -> Result<S, Error>;
-
 /// The store under test.
-pub(super) struct Target<'a, S> {
-    pub open: Open<'a, S>,
-    /// `None` for a store that promises only what [`Storage`] does.
-    pub as_built_in: Option<fn(&S) -> &BuiltIn>,
+pub(super) struct Target<'a> {
+    pub open: &'a dyn Fn(&Options, SimDisk, Freshness) -> Result<AnyStorage, Error>,
+    /// The engine of a plugin promises only what [`Storage`] does.
+    pub is_plugin: bool,
 }
 
 /// Why a life ends early.
@@ -73,9 +70,9 @@ struct Damaged {
 }
 
 /// What outlasts the lives of one episode.
-pub(super) struct Run<'a, S> {
+pub(super) struct Run<'a> {
     pub machine: &'a Machine,
-    pub target: &'a Target<'a, S>,
+    pub target: &'a Target<'a>,
     pub model: Model,
     pub causes: Causes<'a>,
     scenario: &'a Scenario,
@@ -86,13 +83,9 @@ pub(super) struct Run<'a, S> {
     is_setting_aside: bool,
 }
 
-pub(super) async fn run<S: Storage + 'static>(
-    machine: &Machine,
-    scenario: Scenario,
-    target: Target<'_, S>,
-) -> Result<(), Verdict> {
+pub(super) async fn run(machine: &Machine, scenario: Scenario, target: Target<'_>) -> Result<(), Verdict> {
     for (index, mut episode) in super::episodes(scenario).into_iter().enumerate() {
-        if target.as_built_in.is_none() {
+        if target.is_plugin {
             super::make_portable(&mut episode);
         }
         if index > 0 {
@@ -114,7 +107,7 @@ pub(super) async fn run<S: Storage + 'static>(
     Ok(())
 }
 
-impl<S: Storage + 'static> Run<'_, S> {
+impl Run<'_> {
     async fn play(&mut self) -> Result<(), Verdict> {
         let (machine, scenario) = (self.machine, self.scenario);
         let last = Life { faults: Vec::new(), operations: vec![Operation::Check] };
@@ -190,7 +183,7 @@ impl<S: Storage + 'static> Run<'_, S> {
         Ok(result.err())
     }
 
-    fn open(&mut self, options: &Options, faults: &[Fault]) -> Result<S, Error> {
+    fn open(&mut self, options: &Options, faults: &[Fault]) -> Result<AnyStorage, Error> {
         if let Some(damaged) = &mut self.damaged {
             damaged.starts += 1;
         }
@@ -278,7 +271,7 @@ impl<S: Storage + 'static> Run<'_, S> {
 
     /// A store has opened, and then found a loss. If it did so again and again, its node would never replace it.
     fn note_late_loss(&mut self) -> Result<(), Stop> {
-        let Some(damaged) = self.damaged.as_mut().filter(|_| self.target.as_built_in.is_some()) else { return Ok(()) };
+        let Some(damaged) = self.damaged.as_mut().filter(|_| !self.target.is_plugin) else { return Ok(()) };
         // A B+ tree refuses to open once it has noted damage. The other stores read their files to see if it is still there.
         let reads_again = !matches!(self.scenario.options.engine.storage, StorageOptions::BTree { .. });
         if damaged.is_noted && !(reads_again && self.causes.may_have_hidden_damage()) {
@@ -295,7 +288,7 @@ impl<S: Storage + 'static> Run<'_, S> {
     /// Checks that a fault has caused an error.
     pub fn explain(&self, error: &Error) -> Result<(), Verdict> {
         self.machine.record(format!("the store fails: {error}"));
-        if self.causes.can_cause(error) || (self.target.as_built_in.is_none() && self.machine.has_failed()) {
+        if self.causes.can_cause(error) || (self.target.is_plugin && self.machine.has_failed()) {
             return Ok(());
         }
         let message = format!("the store fails, although no fault can cause this error: {error}");

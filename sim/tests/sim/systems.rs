@@ -6,10 +6,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use engine::storage::{Batch, Error, KeyRange, Memory, Pair, Status, Storage};
 use serde_json::{Value, json};
 use sim::systems::{Cluster, Embedded, Nodes, Overrides, Servers, Sessions, Store};
-use sim_core::machine::Class;
 use sim_core::report::Counts;
 use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
 use sim_core::trace::Trace;
@@ -140,42 +138,6 @@ fn kept_traces_of_format_4_pass() {
     kept_traces_pass::<Nodes>();
 }
 
-/// A store that promises durability, and keeps everything in memory.
-struct Forgetful(Memory);
-
-impl Storage for Forgetful {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.0.get(key)
-    }
-
-    fn scan(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Pair, Error>> + '_ {
-        self.0.scan(range)
-    }
-
-    fn scan_keys(&self, range: KeyRange) -> impl DoubleEndedIterator<Item = Result<Vec<u8>, Error>> + '_ {
-        self.0.scan_keys(range)
-    }
-
-    fn apply(&mut self, batch: Batch) -> Result<(), Error> {
-        self.0.apply(batch)
-    }
-
-    fn flush(&mut self) -> Result<(), Error> {
-        Ok(())
-    }
-
-    fn status(&self) -> Status {
-        self.0.status()
-    }
-}
-
-#[test]
-fn a_store_that_forgets_is_found() {
-    let scenario = Store::draw_with(1, &[Class::Crashes], Some(100));
-    let outcome = Store::play_on(&scenario, Purpose::Verdict, |_, _| Ok(Forgetful(Memory::new()))).report.outcome;
-    assert!(outcome.signature().starts_with("safety/recovery/"), "{outcome:?}");
-}
-
 #[test]
 #[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn commands_learn_the_system_from_the_trace() {
@@ -231,7 +193,7 @@ fn a_seed_draws_its_system() {
 #[test]
 fn results_keep_the_traces_of_other_systems() {
     // A run without operations is vacuous.
-    let idle = |seed| Universe::of::<Store>(Store::draw_with(seed, &[], Some(0)));
+    let idle = |seed| Universe::of::<Store>(Store::draw(seed, &short(0)));
     let summary = sweep_of(&options::<Cluster>(1), &idle).unwrap();
     Results::new(summary).unwrap().save(&directory().join("mixed.results")).unwrap();
     sim("merge mixed.results --failures merged", 5);
