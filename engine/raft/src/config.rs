@@ -60,6 +60,12 @@ impl Members {
         self.voters.contains(&id) || self.outgoing.contains(&id)
     }
 
+    /// Whether there is any member but this one.
+    pub fn has_others(&self, id: NodeId) -> bool {
+        let sets = [&self.voters, &self.outgoing, &self.plan.voters, &self.plan.observers];
+        sets.into_iter().any(|set| set.len() > usize::from(set.contains(&id)))
+    }
+
     /// All members but one, with or without a vote, in ascending order.
     pub fn others(&self, id: NodeId) -> impl Iterator<Item = NodeId> + use<> {
         let sets = [&self.voters, &self.outgoing, &self.plan.voters, &self.plan.observers];

@@ -141,7 +141,7 @@ impl Node {
         let most = margin.saturating_mul(MARGINS_FOR_FOLLOWERS).max(self.machine.store().storage().status().size);
         let most = self.gateway.space.limit_log(most, 4);
         // Without peers, nobody needs the margin.
-        let margin = self.raft.members().others(self.config.id).next().map_or(0, |_| margin);
+        let margin = if self.raft.members().has_others(self.config.id) { margin } else { 0 };
         let (unneeded, mut kept) = (self.raft.unneeded_index(), 0);
         let last = applied.iter().rposition(|entry| {
             kept += entry.size() as u64;
@@ -157,9 +157,12 @@ impl Node {
 
     /// Sends the chunks of snapshots, asks for the next one, or installs the next part. To be called when the log is durable.
     pub(super) fn continue_snapshot(&mut self) -> Result<(), Error> {
-        let (is_quarantined, margin) = (self.is_quarantined(), self.log_margin());
+        let is_exceeded = |margin| self.log.plain_size().saturating_sub(self.compaction.checked) / 2 > margin;
+        // The first test spares most turns the latch of the store.
+        let is_due = self.config.tuning.log_margin.is_some_and(is_exceeded) && self.log_margin().is_some();
+        let is_quarantined = self.is_quarantined();
         let state = &mut self.compaction;
-        state.is_due |= margin.is_some_and(|margin| self.log.plain_size().saturating_sub(state.checked) / 2 > margin);
+        state.is_due |= is_due;
         state.reported = self.machine.applied().min(self.raft.commit_index());
         while let Some(request) = state.uploads.next_request() {
             let answer = if is_quarantined {

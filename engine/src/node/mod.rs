@@ -609,7 +609,7 @@ impl Node {
     }
 
     fn limit_commits(&mut self) {
-        let has_peers = self.raft.members().others(self.config.id).next().is_some();
+        let has_peers = self.raft.members().has_others(self.config.id);
         let most = if has_peers { MAX_COMMIT_BYTES_WITH_PEERS } else { usize::MAX };
         self.gateway.options.max_commit_bytes = self.config.gateway.max_commit_bytes.min(most);
     }

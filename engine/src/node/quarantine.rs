@@ -96,7 +96,7 @@ impl Node {
             return Ok(());
         }
         let members = self.raft.members();
-        if self.replica_state == ReplicaState::Disputed && members.others(self.config.id).next().is_none() {
+        if self.replica_state == ReplicaState::Disputed && !members.has_others(self.config.id) {
             return self.set_replica_state(ReplicaState::Sound);
         }
         let fit = self.peer_states().filter(|(id, state)| *state == ReplicaState::Sound && members.voters.contains(id));

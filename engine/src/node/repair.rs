@@ -82,9 +82,8 @@ pub(super) fn open(config: &Config, disk: &AnyDisk, seed: u64, open_store: OpenS
         }
         Opened::Whole(log, recovered) => {
             let base = recovered.base_index();
-            let is_alone = recovered
-                .members()
-                .map_or(config.peers.is_empty(), |members| members.others(config.id).next().is_none());
+            let is_alone =
+                recovered.members().map_or(config.peers.is_empty(), |members| !members.has_others(config.id));
             let is_only_copy = base > 0 && is_alone;
             let (machine, mut repair) = match open(Freshness::Kept) {
                 // The log is whole, so everything in the store can be applied again.

@@ -37,7 +37,7 @@ impl Router {
     }
 
     pub fn has_peers(&self) -> bool {
-        self.members.others(self.id).next().is_some()
+        self.members.has_others(self.id)
     }
 
     fn is_observer(&self) -> bool {

@@ -177,7 +177,7 @@ impl Node {
     }
 
     fn is_alone(&self) -> bool {
-        self.config.peers.is_empty() && self.raft.members().others(self.config.id).next().is_none()
+        self.config.peers.is_empty() && !self.raft.members().has_others(self.config.id)
     }
 
     /// Whether the node has to wait for space before it counts its log as durable.

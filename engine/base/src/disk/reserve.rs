@@ -64,8 +64,8 @@ impl<D: Disk> Reserve<D> {
         self.release()
     }
 
-    /// Writes the files that were lent again, as far as the disk has space. If none was lent, it does not touch the disk.
-    pub(super) fn take_back(&mut self) -> Result<(), Error> {
+    /// Writes the files that were lent again, as far as the disk has space. Returns whether all are back.
+    pub(super) fn take_back(&mut self) -> Result<bool, Error> {
         if self.pieces < self.before_lending {
             self.shrink_to(self.before_lending)?;
             self.grow_to(self.before_lending)?;
@@ -73,7 +73,7 @@ impl<D: Disk> Reserve<D> {
         if self.pieces >= self.before_lending {
             self.before_lending = 0;
         }
-        Ok(())
+        Ok(self.before_lending == 0)
     }
 
     /// Does a step towards holding so many bytes, as far as the disk has them.

@@ -21,6 +21,8 @@ mod file;
 mod shadow;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{Acquire, Release};
 use std::sync::{Arc, Weak};
 
 pub use self::file::DeferringFile;
@@ -35,11 +37,22 @@ pub struct DeferringDisk<D: Disk> {
     disk: D,
     state: Arc<Latch<State<D::File>>>,
     reserve: Option<Arc<Latch<Reserve<D>>>>,
+    debts: Arc<Debts>,
+}
+
+/// What [`Disk::catch_up`] has to do. A node asks several times in each turn, so the answer takes no latch.
+#[derive(Default)]
+struct Debts {
+    /// Whether the queue has changes. It is set under the latch of the state.
+    changes: AtomicBool,
+    /// Whether the reserve may have lent files. It is set under the latch of the reserve.
+    loans: AtomicBool,
 }
 
 impl<D: Disk> Clone for DeferringDisk<D> {
     fn clone(&self) -> Self {
-        Self { disk: self.disk.clone(), state: Arc::clone(&self.state), reserve: self.reserve.clone() }
+        let (state, debts) = (Arc::clone(&self.state), Arc::clone(&self.debts));
+        Self { disk: self.disk.clone(), state, reserve: self.reserve.clone(), debts }
     }
 }
 
@@ -49,6 +62,7 @@ struct State<F> {
     has_warned: bool,
     /// The changes that wait, the oldest first.
     queue: VecDeque<Change<F>>,
+    debts: Arc<Debts>,
     /// The names that these changes have created or removed.
     names: BTreeMap<String, Name<F>>,
     /// The files that these changes have written to.
@@ -85,6 +99,7 @@ impl<F> State<F> {
         }
         if !self.is_dry_run {
             self.queue.push_back(change);
+            self.debts.changes.store(true, Release);
         }
     }
 
@@ -141,11 +156,9 @@ impl<D: Disk> DeferringDisk<D> {
 
     fn with(disk: D, is_dry_run: bool) -> Self {
         let (queue, names, shadowed, open) = Default::default();
-        Self {
-            disk,
-            state: Arc::new(Latch::new(State { is_dry_run, has_warned: false, queue, names, shadowed, open })),
-            reserve: None,
-        }
+        let debts = Arc::<Debts>::default();
+        let state = State { is_dry_run, has_warned: false, queue, debts: Arc::clone(&debts), names, shadowed, open };
+        Self { disk, state: Arc::new(Latch::new(state)), reserve: None, debts }
     }
 
     fn has(&self, state: &State<D::File>, path: &str) -> Result<bool, Error> {
@@ -192,7 +205,7 @@ impl<D: Disk> DeferringDisk<D> {
         let mut state = self.state.write();
         while let Some(change) = state.queue.front() {
             while !self.perform(change)? {
-                if !self.reserve.as_ref().map_or(Ok(false), |reserve| reserve.write().lend())? {
+                if !self.borrow_space()? {
                     state.warn_once();
                     return Ok(());
                 }
@@ -207,7 +220,15 @@ impl<D: Disk> DeferringDisk<D> {
         for inode in std::mem::take(&mut state.shadowed) {
             inode.write().shadow = None;
         }
+        self.debts.changes.store(false, Release);
         Ok(())
+    }
+
+    /// Returns false if the reserve has nothing left.
+    fn borrow_space(&self) -> Result<bool, Error> {
+        let Some(mut reserve) = self.reserve.as_deref().map(Latch::write) else { return Ok(false) };
+        self.debts.loans.store(true, Release);
+        reserve.lend()
     }
 
     /// Performs a change that has waited. Returns false if it still finds no space.
@@ -340,16 +361,17 @@ impl<D: Disk> Disk for DeferringDisk<D> {
     }
 
     fn is_behind(&self) -> bool {
-        !self.state.read().queue.is_empty()
+        self.debts.changes.load(Acquire)
     }
 
     fn catch_up(&self) -> Result<(), Error> {
         if self.is_behind() {
             self.perform_waiting()?;
         }
-        match &self.reserve {
-            Some(reserve) if !self.is_behind() => reserve.write().take_back(),
-            _ => Ok(()),
+        if let Some(reserve) = self.reserve.as_ref().filter(|_| self.debts.loans.load(Acquire) && !self.is_behind()) {
+            let mut reserve = reserve.write();
+            self.debts.loans.store(!reserve.take_back()?, Release);
         }
+        Ok(())
     }
 }
