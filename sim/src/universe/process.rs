@@ -91,7 +91,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
 /// Gives a node the next input that has arrived. Returns false if there is none.
 fn take_input(universe: &Universe, id: u8, node: &mut OrreryNode) -> Result<bool, Death> {
     let Some(input) = universe.node(id).inbox.borrow_mut().pop_front() else { return Ok(false) };
-    if let (Input::Tick | Input::Packet(Packet::Signal(..)), Some(time)) = (&input, universe.time_of(id)) {
+    if let (Input::Tick | Input::Packet(Packet::Signals(..)), Some(time)) = (&input, universe.time_of(id)) {
         node.tell_time(time);
     }
     if matches!(input, Input::Tick) {

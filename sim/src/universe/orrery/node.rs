@@ -307,11 +307,13 @@ impl OrreryNode {
                 return Ok(());
             }
             Input::Packet(Packet::Peer(message)) => node::Input::Peer(message),
-            Input::Packet(Packet::Signal(from, signal)) => {
-                if let Some(is_limited) = signal.tells_of_limited_space() {
-                    self.watch.hears_of_space(from, is_limited);
-                }
-                node::Input::Signal(from, signal)
+            Input::Packet(Packet::Signals(from, signals)) => {
+                return signals.into_iter().try_for_each(|signal| {
+                    if let Some(is_limited) = signal.tells_of_limited_space() {
+                        self.watch.hears_of_space(from, is_limited);
+                    }
+                    self.take(node::Input::Signal(from, signal)).map_err(death)
+                });
             }
             Input::Packet(Packet::Request(request)) => node::Input::Client(request),
             Input::Packet(Packet::Reply(reply)) => unreachable!("{reply:?} was sent to a node"),
@@ -331,8 +333,10 @@ impl OrreryNode {
         self.ready.replies.retain(|reply| reply.client != self.node.own_client());
         self.bases = [self.bases[1], self.node.raft().base_index()];
         // Moved and not copied. The emptied buffers are used again in the next turn.
-        let (id, signals) = (self.node.id(), self.ready.signals.drain(..));
-        output.packets.extend(signals.map(|(to, signal)| (Address::Node(to), Packet::Signal(id, signal))));
+        while let Some(&(peer, _)) = self.ready.signals.first() {
+            let signals = self.ready.signals.extract_if(.., |(to, _)| *to == peer).map(|(_, signal)| signal).collect();
+            output.packets.push((Address::Node(peer), Packet::Signals(self.node.id(), signals)));
+        }
         let messages = self.ready.messages.drain(..);
         output.packets.extend(messages.map(|message| (Address::Node(message.to()), Packet::Peer(message))));
         if let Some(host) = &mut self.host {

@@ -16,8 +16,8 @@ use crate::run::digest;
 pub enum Packet {
     /// From one node to another.
     Peer(Message),
-    /// From this node to another.
-    Signal(u8, Signal),
+    /// All signals of one turn from this node to another. They travel together, as on a connection.
+    Signals(u8, Vec<Signal>),
     /// From a client to its gateway.
     Request(Request),
     /// From a gateway to a client.
@@ -35,7 +35,7 @@ impl Packet {
             Self::Peer(Message::Version { .. }) => MessageKind::Version,
             Self::Peer(Message::Readers { .. }) => MessageKind::Readers,
             Self::Peer(Message::Snapshot(_)) => MessageKind::Snapshot,
-            Self::Signal(..) => MessageKind::Signal,
+            Self::Signals(..) => MessageKind::Signal,
             Self::Request(_) => MessageKind::Request,
             Self::Segment(segment) if segment.is_from_client() => MessageKind::Request,
             Self::Reply(_) | Self::Segment(_) => MessageKind::Reply,
@@ -74,7 +74,7 @@ impl Packet {
             Self::Peer(Message::Version { version, .. }) => u64::from(*version),
             Self::Peer(Message::Readers { report, .. }) => report.applied << 32 ^ report.oldest,
             Self::Peer(Message::Snapshot(message)) => message.transfer ^ message.number,
-            Self::Signal(_, signal) => digest::fingerprint(signal),
+            Self::Signals(_, signals) => digest::fingerprint(signals),
             Self::Request(request) => digest::fingerprint(request),
             Self::Reply(reply) => digest::fingerprint(&**reply),
             Self::Segment(segment) => digest::fingerprint(segment),
@@ -120,7 +120,7 @@ impl Packet {
                 format!("my readers need position {}{vacuum}", report.oldest)
             }
             Self::Peer(Message::Snapshot(message)) => message.to_string(),
-            Self::Signal(_, signal) => signal.to_string(),
+            Self::Signals(_, signals) => signals.iter().map(Signal::to_string).collect::<Vec<_>>().join("; "),
             Self::Request(request) => ledger.request(request),
             Self::Reply(reply) => ledger.reply(reply),
             Self::Segment(segment) => segment.to_string(),
