@@ -424,22 +424,6 @@ pub(crate) fn call(row: u64, asked: &Op, answer: Option<&Ret>) -> String {
     format!("{asked}, {answer}")
 }
 
-impl Stats {
-    pub fn merge(&mut self, other: &Self) {
-        self.ok += other.ok;
-        self.failed += other.failed;
-        self.unknown += other.unknown;
-        self.commits += other.commits;
-        self.conflicts += other.conflicts;
-        for (name, counts) in &other.by_operation {
-            let mine = self.by_operation.entry(name).or_default();
-            for (count, more) in mine.iter_mut().zip(counts) {
-                *count += more;
-            }
-        }
-    }
-}
-
 impl Observation {
     /// Reads the start of a line of evidence, for those who have no [`Recorder`]. The time is cut to microseconds.
     #[doc(hidden)]

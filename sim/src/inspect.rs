@@ -41,20 +41,7 @@ struct Header {
     digest_version: u32,
 }
 
-/// Plays a trace and tells what was found, what the trace contains, and what happened. Returns the text and the exit
-/// code.
-pub fn show(path: &Path) -> anyhow::Result<(String, u8)> {
-    let (text, outcome) = systems::subjects().show(&Saved::read(path)?)?;
-    Ok((text, outcome.exit_code()))
-}
-
-/// Plays a scenario and writes every event to a film file. Returns the number of events.
-pub fn film(scenario: &Scenario, out: &Path) -> anyhow::Result<u64> {
-    files::check_writable(out)?;
-    write_film(Film::of_cluster(scenario), out)
-}
-
-/// Like [`film()`], for the trace of any system.
+/// Plays a trace and writes every event to a film file. Returns the number of events.
 pub(crate) fn film_trace(trace: &Saved, out: &Path) -> anyhow::Result<u64> {
     files::check_writable(out)?;
     write_film(Film::of_trace(trace)?, out)

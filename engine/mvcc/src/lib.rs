@@ -381,9 +381,6 @@ pub enum Error {
         /// The oldest readable position.
         watermark: Version,
     },
-    /// The transaction has read or written already, so its modes cannot change.
-    #[error("the transaction has already read or written, so its modes cannot change")]
-    Running,
     /// The store failed, and the process must stop.
     #[error(transparent)]
     Storage(#[from] storage::Error),

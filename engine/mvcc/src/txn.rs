@@ -366,16 +366,6 @@ impl Txn {
         RowNumber { snapshot: self.snapshot, count, transaction: self.identity }
     }
 
-    /// Changes the modes. Fails once the transaction has written, or read under validation.
-    pub fn set_modes(&mut self, isolation: Option<Isolation>, read_only: Option<bool>) -> Result<(), Error> {
-        if self.needs_validation() {
-            return Err(Error::Running);
-        }
-        self.isolation = isolation.unwrap_or(self.isolation);
-        self.read_only = read_only.unwrap_or(self.read_only);
-        Ok(())
-    }
-
     /// Moves a READ COMMITTED transaction to a later snapshot. What it has written, or read under validation, must not
     /// have changed in between, because its commit will only check for changes after the new snapshot.
     pub fn advance<S: Storage>(&mut self, store: &Store<S>, to: Version) -> Result<Result<(), Conflict>, Error> {

@@ -49,7 +49,7 @@ pub use self::draw::Call;
 pub use self::faults::{actions, parse_duration, parse_fault};
 pub use self::repair::in_order;
 pub use self::replica::{Logged, Replica};
-pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, judge_and_count, slug};
+pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, slug};
 pub use self::source::{Mistake, quoted, suggest};
 pub use self::workers::Worker;
 use crate::faults::{Fault, FaultChoice};

@@ -116,14 +116,8 @@ pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mist
 }
 
 /// Judges a run of a scenario file by the merged record of its clients and by its committed log. `is_at_rest` says whether the
-/// cluster has recovered in the end. Returns how often a rule was checked, which is 0 for any other scenario.
-pub fn judge(scenario: &Scenario, recorder: &Recorder, log: &[Logged], is_at_rest: bool) -> Result<u64, Objection> {
-    let mut comparisons = 0;
-    judge_and_count(scenario, recorder, log, is_at_rest, &mut comparisons).map(|()| comparisons)
-}
-
-/// Like [`judge`], but adds to `comparisons` how often a rule was checked, also if one is broken.
-pub fn judge_and_count(
+/// cluster has recovered in the end. Adds to `comparisons` how often a rule was checked, also if one is broken.
+pub fn judge(
     scenario: &Scenario,
     recorder: &Recorder,
     log: &[Logged],

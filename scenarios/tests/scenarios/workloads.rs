@@ -58,7 +58,8 @@ fn passes<B: Backend + 'static>(kinds: &[WorkloadKind], seeds: u64, database: im
             }
             let commits = stats.commits > 1 || kind == WorkloadKind::Sql;
             assert!(stats.ok > 5 && commits, "{kind}, seed {seed}: {stats:?}");
-            total.merge(&stats);
+            (total.ok, total.unknown) = (total.ok + stats.ok, total.unknown + stats.unknown);
+            (total.commits, total.conflicts) = (total.commits + stats.commits, total.conflicts + stats.conflicts);
         }
         // Some clients find out what became of an unknown outcome, so the operation counts as successful.
         let settles = matches!(kind, WorkloadKind::Sql | WorkloadKind::SharedTables);

@@ -210,9 +210,4 @@ impl<S: System> Trace<S> {
             scenario: &self.scenario,
         }
     }
-
-    /// Checks whether a trace can be written to this path, so that a long run does not fail at its end.
-    pub fn check_writable(path: &Path) -> Result<(), Error<S>> {
-        Ok(files::check_writable(path)?)
-    }
 }

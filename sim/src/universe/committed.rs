@@ -82,7 +82,7 @@ impl Universe {
             return Verdict::GaveUp(self.finding("invariant", "incomplete-log", message, Vec::new()));
         }
         let mut comparisons = 0;
-        let judged = file::judge_and_count(&self.scenario, recorder, &log, is_at_rest, &mut comparisons);
+        let judged = file::judge(&self.scenario, recorder, &log, is_at_rest, &mut comparisons);
         checks.extend((comparisons > 0).then(|| (Coverage::RULES.to_owned(), comparisons)));
         let Err(Objection { kind, name, message, evidence, at_ns, operations, .. }) = judged else {
             return Verdict::Pass;

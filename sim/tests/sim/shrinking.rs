@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use scenarios::{Overrides, Scenario};
 use sim::play;
-use sim::search::shrink::{Options, Shrunk, Size, shrink};
+use sim::systems::Cluster;
+use sim_core::System as _;
+use sim_core::shrink::{Options, shrink};
 
 /// Returns the first scenarios from this seed on that fail, because the cluster has too little time to recover.
 fn hurried(first: u64, liveness_us: u64, count: usize) -> Vec<Scenario> {
@@ -19,23 +21,23 @@ fn hurried(first: u64, liveness_us: u64, count: usize) -> Vec<Scenario> {
     drawn.filter(|scenario| !play(scenario).outcome.is_pass()).take(count).collect()
 }
 
-fn shrunk(scenario: &Scenario) -> Shrunk {
-    let options = Options { jobs: 2, time_limit: Duration::from_mins(10), steps: None, progress: false };
-    shrink(scenario, &options).unwrap()
-}
-
 #[test]
 fn no_dimension_grows() {
     // With a microsecond, almost every scenario fails. With more time, fewer do, and they need a slow cluster.
     let scenarios = [hurried(0, 1, effort::scaled(3)), hurried(1, 60_000, 1)].concat();
+    let options = Options { jobs: 2, time_limit: Duration::from_mins(10), steps: None, progress: false };
     for scenario in scenarios {
         let before = play(&scenario);
-        let small = shrunk(&scenario);
-        let after = play(&small.scenario);
+        let small = shrink::<Cluster>(&scenario, &options).unwrap();
+        let (after, gain) = (play(&small.scenario), small.gain);
         assert_eq!(before.outcome.signature(), after.outcome.signature());
-        let sizes = (Size::of_run(&scenario, &before), Size::of_run(&small.scenario, &after));
-        assert_eq!(sizes, (small.before, small.after));
-        assert!(small.after.is_within(&small.before), "seed {}:\n{}", scenario.seed, small.text());
-        assert!(small.after.nodes <= 3 && small.after.operations <= 10 && small.after.faults <= 5, "{}", small.text());
+        assert_eq!(
+            (&Cluster::size(&scenario, &before), &Cluster::size(&small.scenario, &after)),
+            (&gain.before, &gain.after)
+        );
+        assert!(gain.after.is_within(&gain.before), "seed {}:\n{}", scenario.seed, gain.text());
+        for (key, most) in [("nodes", 3), ("operations", 10), ("faults", 5)] {
+            assert!(gain.after.0.iter().any(|it| it.key == key && it.count <= most), "{}", gain.text());
+        }
     }
 }

@@ -53,12 +53,6 @@ pub struct ColumnStatistics {
 }
 
 impl Statistics {
-    /// Returns `None` if ANALYZE has not run.
-    pub fn get(txn: &dyn Transaction, table: u32) -> Result<Option<Self>, Failure> {
-        let bytes = txn.get(&key(table), Read::Schema)?;
-        Self::decode(bytes.as_deref())
-    }
-
     pub(crate) fn decode(bytes: Option<&[u8]>) -> Result<Option<Self>, Failure> {
         Ok(bytes.map(value::deserialize).transpose()?)
     }
@@ -68,12 +62,6 @@ impl Statistics {
             txn.delete(key(table))?;
         }
         Ok(())
-    }
-
-    /// Scans a table and stores its new statistics. Unlike ANALYZE, it does not compute the values of expression indexes that
-    /// older rows lack.
-    pub fn collect(txn: &mut dyn Transaction, table: &Table) -> Result<(), Failure> {
-        Self::of(txn, table, |_| Ok(()), |_| Ok(()))?.put(txn, table.id)
     }
 
     pub(crate) fn put(&self, txn: &mut dyn Transaction, table: u32) -> Result<(), Failure> {

@@ -430,7 +430,6 @@ impl From<mvcc::Error> for Failure {
                 (SqlState::DISK_FULL, Some("the transaction has no effect; free some space, and try again"))
             }
             mvcc::Error::Storage(error) => return Self::Storage(error.clone()),
-            mvcc::Error::Running => (SqlState::ACTIVE_TRANSACTION, None),
             mvcc::Error::ReadOnly => (SqlState::READ_ONLY_TRANSACTION, None),
             mvcc::Error::SnapshotTooOld { .. } => (SqlState::SNAPSHOT_TOO_OLD, Some("begin again")),
             mvcc::Error::TimeTooOld { .. } => (SqlState::SNAPSHOT_TOO_OLD, None),

@@ -260,8 +260,6 @@ pub(super) trait Subject {
 
     fn load(&self, file: &Saved) -> anyhow::Result<Universe>;
 
-    fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)>;
-
     /// Writes the report of a sweep's failure.
     fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()>;
 
@@ -297,15 +295,6 @@ impl<S: System> Subject for Adapter<S> {
         Ok(Universe::of::<S>(self.open(file)?.scenario))
     }
 
-    fn show(&self, file: &Saved) -> anyhow::Result<(String, Verdict)> {
-        let mut text = String::new();
-        let outcome = showing::tell(&self.open(file)?, self.show, &mut |part| {
-            text.push_str(part);
-            Ok(())
-        })?;
-        Ok((text, outcome))
-    }
-
     fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()> {
         reports.write::<S>(seed, file, jobs, self.page)
     }
@@ -316,14 +305,14 @@ impl<S: System> Subject for Adapter<S> {
         }
         match command {
             Command::Sweep(sweep) => self.sweep(sweep, all),
-            Command::Merge { merge, verbose, .. } => merge.run_in::<S>(files, Detail::of(*verbose)),
+            Command::Merge { merge, verbose, .. } => merge.run::<S>(files, Detail::of(*verbose)),
             Command::Replay { scenario, json, log, .. } => {
                 let detail = log.detail(&self.offer)?;
                 runs::replay_in(&self.open_with(&files[0], scenario.as_deref())?, scenario.is_some(), *json, detail)
             }
             Command::Shrink(shrink) => {
                 self.open(&files[0])?;
-                shrink.run_in::<S>(&files[0], self.shrinks_in_workers)
+                shrink.run::<S>(&files[0], self.shrinks_in_workers)
             }
             Command::Show { .. } => {
                 let trace = self.open(&files[0])?;

@@ -104,17 +104,6 @@ impl Sweep {
         })
     }
 
-    /// Writes the files, lets `explain` work on the failures, and prints the summary. Returns the exit code.
-    pub fn end<S: System>(
-        &self,
-        summary: &Summary<S>,
-        explain: &dyn Fn(&[Failure]) -> anyhow::Result<()>,
-    ) -> anyhow::Result<u8> {
-        self.save(summary)?;
-        explain(&summary.failures)?;
-        self.output.show(summary, Self::PARTIAL)
-    }
-
     /// Like [`Sweep::end`], for a command that prints a summary of its own.
     pub fn publish<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
         self.save(summary)?;
@@ -214,17 +203,13 @@ impl Merge {
         Ok(self.files.iter().map(|path| Saved::read(path)).collect::<Result<_, _>>()?)
     }
 
-    pub fn run<S: System>(&self, files: &[Saved]) -> anyhow::Result<u8> {
-        self.run_in::<S>(files, Detail::Full)
-    }
-
     pub(super) fn run_on_states(&self, state: &Path, excuses: Option<&Path>, detail: Detail) -> anyhow::Result<u8> {
         let excuses = Excuses::read(excuses)?;
         let review = self.output.open_state(state)?.merge(&self.files, self.partial, &excuses)?;
         self.output.show_review(&review, detail)
     }
 
-    pub(super) fn run_in<S: System>(&self, files: &[Saved], detail: Detail) -> anyhow::Result<u8> {
+    pub(super) fn run<S: System>(&self, files: &[Saved], detail: Detail) -> anyhow::Result<u8> {
         let summary = merged::<S>(files, self.mixed_revisions, self.partial, &self.failures, &self.output)?;
         self.output.show_failures(&summary)?;
         self.output.show_table(&summary, self.partial, detail)
@@ -269,11 +254,7 @@ impl Shrink {
         Ok(Saved::read(&self.path)?)
     }
 
-    pub fn run<S: System>(&self, file: &Saved) -> anyhow::Result<u8> {
-        self.run_in::<S>(file, false)
-    }
-
-    pub(super) fn run_in<S: System>(&self, file: &Saved, uses_workers: bool) -> anyhow::Result<u8> {
+    pub(super) fn run<S: System>(&self, file: &Saved, uses_workers: bool) -> anyhow::Result<u8> {
         let time_limit = Duration::from_secs(self.time_limit);
         let options =
             shrink::Options { jobs: self.jobs.count(), time_limit, steps: self.steps.clone(), progress: true };

@@ -11,7 +11,6 @@ use super::{Adapter, Choices, Flag};
 use crate::hardware::faults::{FaultName, Selection};
 use crate::hardware::spelling::suggest;
 use crate::saved::{Saved, UNNAMED};
-use crate::verdict::Verdict;
 use crate::worker::{Connection, Player};
 use crate::{System, Universe};
 
@@ -57,11 +56,6 @@ impl Subjects {
 
     pub fn load(&self, trace: &Saved) -> anyhow::Result<Universe> {
         self.of_trace(trace)?.load(trace)
-    }
-
-    /// Plays a trace, and returns the text of the command `show`.
-    pub fn show(&self, trace: &Saved) -> anyhow::Result<(String, Verdict)> {
-        self.of_trace(trace)?.show(trace)
     }
 
     pub(super) fn serve_as_worker(&self) -> anyhow::Result<()> {

@@ -123,12 +123,6 @@ impl Output {
         Ok(())
     }
 
-    /// Prints a summary. Returns the exit code.
-    pub fn show<S: System>(&self, summary: &Summary<S>, partial: bool) -> anyhow::Result<u8> {
-        self.show_failures(summary)?;
-        self.show_table(summary, partial, Detail::Full)
-    }
-
     /// Opens a state directory, and checks the outputs. These may lie within it, so the directory comes first.
     pub(super) fn open_state(&self, path: &Path) -> anyhow::Result<Directory> {
         let directory = Directory::open(path)?;

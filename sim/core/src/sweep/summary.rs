@@ -1,7 +1,7 @@
 //! The summary of a sweep. It can be merged, because each field is a sum, a maximum, or a map by seed, or follows from
 //! such fields.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -218,20 +218,6 @@ impl<S: System> Summary<S> {
             digest: &self.digest,
             failures: &self.failures,
         }
-    }
-
-    /// Returns the missing shards, each with its range of seeds. Shards without seeds are not missing.
-    pub fn missing(&self) -> Vec<(Range<u64>, Shard)> {
-        self.figures().missing()
-    }
-
-    pub fn revisions(&self) -> BTreeSet<&str> {
-        self.figures().revisions()
-    }
-
-    /// Returns the probes that were never passed.
-    pub fn silent_probes(&self) -> Vec<&str> {
-        self.figures().silent_probes()
     }
 
     /// Returns the problems of the sweep as a whole. With `partial`, missing shards are no problem.

@@ -39,7 +39,6 @@
 
 mod aimed;
 mod background;
-mod cached;
 mod contents;
 mod counters;
 mod damage;
@@ -54,7 +53,6 @@ mod state;
 mod tripwire;
 
 pub use aimed::{AimedFault, Effect};
-pub use cached::CachedFile;
 pub use counters::Counters;
 pub use damage::Damage;
 pub use decisions::{Decision, Kind};

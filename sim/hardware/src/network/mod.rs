@@ -14,7 +14,7 @@
 
 mod partition;
 
-pub use partition::{Endpoints, Partition, PartitionError, Shape};
+pub use partition::{Endpoints, Partition, Shape};
 
 use crate::draw::{Dice, Draw, below, chance, exponential};
 use partition::{Cut, Matrix};

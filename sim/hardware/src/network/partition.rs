@@ -130,25 +130,6 @@ impl Partition {
         }
     }
 
-    /// Checks a partition that comes from outside. [`super::Network::partition`] can panic if it gets an invalid one.
-    pub fn validate(&self) -> Result<(), PartitionError> {
-        let known = |node: u8| if node < MAX_NODES { Ok(()) } else { Err(PartitionError::UnknownNode(node)) };
-        match self {
-            Self::Groups(groups) if groups.len() > 64 => Err(PartitionError::TooManyGroups(groups.len())),
-            Self::Isolate { node, .. } => known(*node),
-            Self::Bridge { bridge, .. } => known(*bridge),
-            Self::Ring(nodes) => {
-                nodes.iter().try_for_each(|&node| known(node))?;
-                match nodes.iter().enumerate().find(|(i, node)| nodes[..*i].contains(node)) {
-                    Some((_, &node)) => Err(PartitionError::RepeatedNode(node)),
-                    None => Ok(()),
-                }
-            }
-            Self::Flapping { partition, .. } => partition.validate(),
-            Self::Groups(_) | Self::OneWay { .. } | Self::ClientSide { .. } => Ok(()),
-        }
-    }
-
     /// Whether messages from one endpoint to another are blocked. A flapping partition counts as if it were always cut.
     pub fn blocks(&self, from: Address, to: Address) -> bool {
         self.links().has(from.class(), to.class())
@@ -192,17 +173,6 @@ impl Partition {
         }
         links
     }
-}
-
-/// Why a partition is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PartitionError {
-    #[error("node {0} is beyond the {MAX_NODES} nodes that a network holds")]
-    UnknownNode(u8),
-    #[error("{0} groups are more than the 64 classes of endpoints that a network holds")]
-    TooManyGroups(usize),
-    #[error("the ring passes node {0} twice")]
-    RepeatedNode(u8),
 }
 
 /// A set of directed links. It has one row for each class of senders, with one bit for each class of receivers. No

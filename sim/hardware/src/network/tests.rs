@@ -267,7 +267,6 @@ fn each_shape_blocks_exactly_what_it_says() {
         ),
     ];
     for (partition, blocked) in table {
-        partition.validate().expect("valid");
         let mut network = network(NetworkOptions::default(), 7);
         let id = network.partition(0, &partition);
         for from in all {
@@ -428,18 +427,7 @@ fn counters_merge() {
 }
 
 #[test]
-fn senseless_partitions_are_refused() {
-    let nested = Partition::Flapping {
-        partition: Box::new(Partition::Isolate { node: 32, clients: false }),
-        cut_us: 1,
-        open_us: 1,
-    };
-    assert_eq!(nested.validate(), Err(PartitionError::UnknownNode(32)));
-    assert_eq!(Partition::Ring(vec![1, 2, 40]).validate(), Err(PartitionError::UnknownNode(40)));
-    assert_eq!(Partition::Ring(vec![1, 2, 1]).validate(), Err(PartitionError::RepeatedNode(1)));
-    let groups = Partition::Groups(vec![Endpoints::default(); 65]);
-    assert_eq!(groups.validate(), Err(PartitionError::TooManyGroups(65)));
-    assert_eq!(Shape::ALL.map(Shape::name).len(), 7);
+fn shapes_are_stored_under_their_names() {
     for shape in Shape::ALL {
         assert_eq!(serde_json::to_value(shape).expect("serialisable"), shape.name());
     }

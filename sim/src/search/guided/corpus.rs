@@ -164,16 +164,8 @@ fn read_index(path: &Path) -> Result<Index, Error> {
 mod tests {
     use scenarios::{Overrides, expand};
 
-    use super::super::Input;
+    use super::super::{Input, play};
     use super::*;
-
-    fn search() -> Search {
-        Search::new(
-            1,
-            Overrides { nodes: Some(3), ops: Some(20), duration_us: Some(1_000_000), ..Overrides::default() },
-            true,
-        )
-    }
 
     /// Returns all champions with their probes and rates. Troubled inputs have an empty name instead of a probe.
     fn champions(search: &Search) -> Vec<(&str, u64, Rc<[u8]>)> {
@@ -186,15 +178,18 @@ mod tests {
     fn what_was_learnt_is_there_for_the_next_search() {
         let directory = tempfile::tempdir().unwrap();
         let directory = directory.path();
-        let mut first = search();
+        let small = Overrides { nodes: Some(3), ops: Some(20), duration_us: Some(1_000_000), ..Overrides::default() };
+        let mut first = Search::new(1);
         for seed in 0..4 {
-            first.play(Input { bytes: expand(seed), mutant: false });
+            let bytes = expand(seed);
+            let (_, report) = play(&bytes, &small);
+            first.learn(Input { bytes, mutant: false }, &report);
         }
         save(directory, &first).unwrap();
         let files = files::list(directory).unwrap().len();
         assert!((2..=5).contains(&files), "an index and up to four inputs, not {files} files");
 
-        let mut second = search();
+        let mut second = Search::new(1);
         load(directory, &mut second).unwrap();
         let expected: Vec<_> =
             champions(&first).into_iter().map(|(probe, rate, input)| (probe, rate - rate / 10, input)).collect();
@@ -220,7 +215,7 @@ mod tests {
         let names: Vec<_> =
             files::list(directory).unwrap().into_iter().map(|path| path.file_name().unwrap().to_owned()).collect();
         assert_eq!(names.len(), 3, "{names:?}");
-        let mut third = search();
+        let mut third = Search::new(1);
         load(directory, &mut third).unwrap();
         assert_eq!(third.next_input().bytes, b"bytes");
     }
@@ -231,14 +226,14 @@ mod tests {
         let index = |entry| format!(r#"{{"runs": 1, "events": 1, "troubled": [{entry}], "probes": {{}}}}"#);
         let refused = |text: &str, reason: &str| {
             files::write(&directory.path().join(INDEX), text.as_bytes()).unwrap();
-            let error = load(directory.path(), &mut search()).unwrap_err().to_string();
+            let error = load(directory.path(), &mut Search::new(1)).unwrap_err().to_string();
             assert!(error.contains(INDEX) && error.contains(reason), "{error}");
         };
         refused("[", "EOF");
         refused(&index(r#"{"rate": -1, "input": "0"}"#), "`-1`");
         refused(&index(r#"{"rate": 1, "input": "../../trace"}"#), "hexadecimal");
         files::write(&directory.path().join(INDEX), index(r#"{"rate": 1, "input": "12"}"#).as_bytes()).unwrap();
-        let mut search = search();
+        let mut search = Search::new(1);
         load(directory.path(), &mut search).unwrap();
         assert_eq!(champions(&search), []);
     }

@@ -69,7 +69,6 @@ const CANDIDATES: usize = 3;
 pub struct Search {
     dice: Dice,
     next_seed: u64,
-    overrides: Overrides,
     runs: u64,
     /// The number of runs without the mutants.
     fresh: u64,
@@ -81,8 +80,6 @@ pub struct Search {
     states: BTreeMap<u64, State>,
     /// Inputs that are played before all others.
     given: Vec<Vec<u8>>,
-    /// If false, there are no mutants, and every run is a fresh seed.
-    guided: bool,
 }
 
 #[derive(Default)]
@@ -119,21 +116,13 @@ pub struct Input {
     pub mutant: bool,
 }
 
-pub struct Found {
-    pub scenario: Scenario,
-    pub report: Report,
-    /// How many states no earlier run had, plus how many lists of champions or troubled inputs the input entered.
-    pub new: usize,
-}
-
 impl Search {
     /// Fresh seeds count up from `seed`.
-    pub fn new(seed: u64, overrides: Overrides, guided: bool) -> Self {
+    pub fn new(seed: u64) -> Self {
         Self {
             // The last number is "guided" in ASCII.
             dice: Dice::of([seed, 0, 0, 0x6775_6964_6564]),
             next_seed: seed,
-            overrides,
             runs: 0,
             fresh: 0,
             events: 0,
@@ -141,7 +130,6 @@ impl Search {
             troubled: Vec::new(),
             states: BTreeMap::new(),
             given: Vec::new(),
-            guided,
         }
     }
 
@@ -161,7 +149,7 @@ impl Search {
         if let Some(bytes) = self.given.pop() {
             return Input { bytes, mutant: false };
         }
-        if !self.guided || below(&mut self.dice, KNOWN + KNOWN / 3) >= self.fresh.min(KNOWN) {
+        if below(&mut self.dice, KNOWN + KNOWN / 3) >= self.fresh.min(KNOWN) {
             return self.fresh();
         }
         let (Some(input), Some(other)) = (self.pick(), self.pick()) else { return self.fresh() };
@@ -178,13 +166,8 @@ impl Search {
         Input { bytes: expand(seed), mutant: false }
     }
 
-    pub fn play(&mut self, input: Input) -> Found {
-        let (scenario, report) = play(&input.bytes, &self.overrides);
-        let new = self.learn(input, &report);
-        Found { scenario, report, new }
-    }
-
-    /// Updates what is known after a run. Returns the number of new features, see [`Found::new`].
+    /// Updates what is known after a run. Returns how many states no earlier run had, plus how many lists of champions or
+    /// troubled inputs the input entered.
     pub fn learn(&mut self, Input { bytes, mutant }: Input, report: &Report) -> usize {
         let (input, events): (Rc<[u8]>, u64) = (bytes.into(), report.counts.events);
         self.runs += 1;
@@ -329,21 +312,23 @@ mod tests {
     fn a_search_repeats_itself_and_learns() {
         let small = Overrides { nodes: Some(3), ops: Some(10), duration_us: Some(1_000_000), ..Overrides::default() };
         let runs = effort::scaled(30).max(8);
-        let search = |guided| {
-            let mut search = Search::new(7, small.clone(), guided);
-            search.fresh = KNOWN;
+        let search = |fresh| {
+            let mut search = Search { fresh, ..Search::new(7) };
             let digests: Vec<String> = (0..runs)
                 .map(|_| {
                     let input = search.next_input();
-                    search.play(input).report.digest
+                    let (_, report) = play(&input.bytes, &small);
+                    search.learn(input, &report);
+                    report.digest
                 })
                 .collect();
             (digests, search.progress())
         };
-        let (digests, (champions, states)) = search(true);
-        assert_eq!(search(true).0, digests);
+        let (digests, (champions, states)) = search(KNOWN);
+        assert_eq!(search(KNOWN).0, digests);
         assert!(champions >= (runs / 4).min(5) && states > 20, "{champions} champions, {states} states");
-        assert_ne!(search(false).0, digests);
+        // A search that knows little plays fresh seeds in place of mutants.
+        assert_ne!(search(0).0, digests);
     }
 
     #[test]

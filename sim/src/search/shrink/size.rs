@@ -1,14 +1,13 @@
 //! How large a failing run is. [`Size`] lists every dimension that shrinking must not increase.
 
 use scenarios::Scenario;
-use serde::Serialize;
 use sim_core::shrink::{self, Dimension};
 
 use super::options::RATES;
 use crate::run::report::Report;
 
 /// The size of a scenario and of its run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug)]
 pub struct Size {
     pub nodes: usize,
     pub clients: usize,
@@ -73,34 +72,5 @@ impl Size {
             Dimension::new("knobs", knobs as u64).shown_as("knobs", " changed"),
             Dimension::new("virtual_us", virtual_us).shown_as("time", " µs of virtual time"),
         ])
-    }
-
-    /// The inverse of [`Size::dimensions`].
-    pub(super) fn from_dimensions(size: &shrink::Size) -> Self {
-        let count =
-            |key| size.0.iter().find(|dimension| dimension.key == key).expect("a dimension of the cluster").count;
-        let [nodes, clients, operations, faults, statements, rows, knobs] =
-            ["nodes", "clients", "operations", "faults", "statements", "rows", "knobs"].map(|key| count(key) as usize);
-        let (disturbed, virtual_us) = (count("disturbed"), count("virtual_us"));
-        Self { nodes, clients, operations, faults, statements, rows, knobs, disturbed, virtual_us }
-    }
-
-    /// Whether no dimension is larger than in the other size.
-    pub fn is_within(&self, other: &Self) -> bool {
-        self.dimensions().is_within(&other.dimensions())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn one_larger_dimension_is_enough_to_be_larger() {
-        let size = Size { nodes: 3, operations: 10, virtual_us: 7, ..Size::default() };
-        assert!(size.is_within(&size));
-        assert!(Size { nodes: 1, ..size }.is_within(&size));
-        assert!(!Size { nodes: 1, virtual_us: 8, ..size }.is_within(&size));
-        assert!(!Size { disturbed: 1, ..size }.is_within(&size));
     }
 }

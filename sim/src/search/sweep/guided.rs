@@ -9,7 +9,7 @@ use scenarios::Scenario;
 use sim_core::Universe;
 use sim_core::sweep::{Origin, Tally};
 
-use super::{Options, Shard, Summary};
+use super::{Options, Summary};
 use crate::run::Cluster;
 use crate::run::report::Report;
 use crate::run::trace;
@@ -29,14 +29,9 @@ pub enum Error {
 }
 
 /// Plays as many universes as the range has seeds. The first seed and the corpus decide which ones.
-pub fn sweep_guided(options: &Options) -> Result<Summary, Error> {
-    let whole = Options { shard: Shard::WHOLE, ..options.clone() };
-    guided_into(&whole, Tally::new(&whole))
-}
-
 pub(crate) fn guided_into(options: &Options, mut tally: Tally<'_, Cluster>) -> Result<Summary, Error> {
     let total = options.seeds.end - options.seeds.start;
-    let mut search = Search::new(options.seeds.start, options.overrides.clone(), true);
+    let mut search = Search::new(options.seeds.start);
     if let Some(directory) = &options.corpus {
         corpus::load(directory, &mut search)?;
     }

@@ -1,15 +1,11 @@
 //! Sweeps of the cluster: plays many universes in parallel, and sums up the results. [`sim_core::sweep`] does the work
-//! for all systems. Only the cluster has [sweeps with a corpus](sweep_guided).
+//! for all systems. Only the cluster has sweeps with a corpus.
 
 mod guided;
 
-use std::path::PathBuf;
-
-use sim_core::sweep::results;
 pub use sim_core::sweep::{Failure, Histogram, Part, Shard};
 
 pub(crate) use self::guided::guided_into;
-pub use self::guided::sweep_guided;
 use crate::run::Cluster;
 use crate::run::trace;
 
@@ -24,9 +20,4 @@ pub type Results = sim_core::sweep::Results<Cluster>;
 /// Plays all seeds. If a trace cannot be saved, the sweep ends with that error.
 pub fn sweep(options: &Options) -> Result<Summary, trace::Error> {
     sim_core::sweep::sweep(options)
-}
-
-/// Merges the results of several shards, see [`sim_core::sweep::merge`].
-pub fn merge(files: Vec<(PathBuf, Results)>, mixed: bool) -> Result<Option<Results>, results::Error<Cluster>> {
-    sim_core::sweep::merge(files, mixed)
 }
