@@ -29,13 +29,8 @@ use sim_harness::knobs::Knobs;
 
 use self::workload::Workload;
 use sim_core::host::stacks;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Configurations;
-use sim_harness::Engine;
-use sim_harness::Overrides;
-use sim_harness::Source;
-use sim_harness::shrink_plan;
+use sim_hardware::draw::{below, chance};
+use sim_harness::{Configurations, Engine, Overrides, Source, shrink_plan};
 
 pub use operation::{Action, Change, Operation};
 pub use schedule::AimedFault;

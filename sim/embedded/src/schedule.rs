@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_core::machine::Machine;
 
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 
 /// A thread stops for up to this long at a latch.
 const SHORT_PAUSE_NS: u64 = 2_000;

@@ -16,9 +16,7 @@ use super::scenario::Options;
 use super::statement::{Statement, Timeout};
 use super::world::Phase;
 use super::{Broken, choose, count_outcome};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, below, chance};
 
 /// A request without an answer is sent again after so many rounds. That also keeps its session alive.
 const RESEND_ROUNDS: u64 = 24;

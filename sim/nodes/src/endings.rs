@@ -18,9 +18,7 @@ use super::world::{Phase, World};
 use super::{Broken, choose};
 use engine::node::Node;
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::Overrides;
 
 const CALM_ROUNDS: u64 = 6 * ELECTION_ROUNDS;

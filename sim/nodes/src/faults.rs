@@ -7,9 +7,7 @@ use sim_harness::FaultsMode;
 
 use super::choose;
 use super::scenario::Quota;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::Overrides;
 
 /// A longer loss or repetition is mild, and lasts until its episode ends.

@@ -14,8 +14,7 @@ use super::world::{Phase, World};
 use super::{Broken, choose};
 use engine::node::Node;
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{below, chance};
 use sim_harness::LOG;
 
 const SNAPSHOT: &str = "raft/snapshot";

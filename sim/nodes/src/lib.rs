@@ -33,14 +33,10 @@ use sim_core::{Description, Played, Purpose, System, isolation};
 
 use faults::Fault;
 pub use scenario::Scenario;
-use sim_core::host::stacks;
-use sim_core::host::thread_cpu_us;
-use sim_core::verdict::Finding;
-use sim_core::verdict::Verdict;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use sim_core::host::{stacks, thread_cpu_us};
+use sim_core::verdict::{Finding, Verdict};
+use sim_hardware::draw::{Draw, below};
+use sim_harness::{Overrides, Source};
 use world::World;
 
 /// The nodes of a cluster, in one loop.

@@ -20,14 +20,9 @@ use super::network::{CLIENTS, Content, Packet};
 use super::scenario::Options;
 use super::statement::CHANNEL;
 use super::{Broken, choose};
-use sim_hardware::disk::DiskOptions;
-use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::checks::locks;
-use sim_harness::checks::monitor;
+use sim_hardware::disk::{DiskOptions, SimDisk};
+use sim_hardware::draw::{Dice, Draw as _, below, chance};
+use sim_harness::checks::{locks, monitor};
 use sim_harness::encryption;
 
 /// The cheapest store that survives a crash.

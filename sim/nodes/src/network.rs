@@ -8,10 +8,7 @@ use engine::node::protocol::{Message, Reply, Request};
 use engine::raft;
 
 use super::choose;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::MILLION;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, MILLION, below, chance};
 
 /// The address of all clients. That of a node is its id.
 pub const CLIENTS: u8 = 0;

@@ -9,9 +9,8 @@ use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, TICK_ROUNDS};
 use super::world::{Phase, World, describe};
 use engine::node::Node;
-use sim_harness::checks::consistency;
-use sim_harness::checks::gauges;
 use sim_harness::checks::gauges::Gauge;
+use sim_harness::checks::{consistency, gauges};
 
 pub const ELECTION_ROUNDS: u64 = ELECTION_TICKS as u64 * TICK_ROUNDS;
 

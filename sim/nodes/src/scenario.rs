@@ -14,11 +14,8 @@ use super::choose;
 use super::endings::Ending;
 use super::faults::{self, Aim, Fault, Step};
 use super::statement::{Action, PADDING_BYTES};
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use sim_hardware::draw::{Draw, below, chance};
+use sim_harness::{Overrides, Source};
 
 const EPISODES: usize = 5;
 

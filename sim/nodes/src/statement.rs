@@ -7,9 +7,7 @@ use sim_core::machine::scaled;
 
 use super::choose;
 use super::model::{KEYS, Model};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, below, chance};
 
 pub const CHANNEL: &str = "news";
 

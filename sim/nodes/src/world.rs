@@ -21,10 +21,7 @@ use super::scenario::{Episode, Quota, Scenario};
 use super::statement::SETUP;
 use super::{Broken, choose};
 use engine::node::Node;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, Draw as _, below, chance};
 use sim_harness::checks::monitor;
 
 /// A node has at most so many backups under way.

@@ -13,11 +13,7 @@ use super::backup::{self, BackupError};
 use super::machines::{Machine, World};
 use super::network::elapsed;
 use super::sql::Connection;
-use crate::mixed::Client;
-use crate::mixed::Connecting;
-use crate::mixed::Database;
-use crate::mixed::Failure;
-use crate::mixed::Request;
+use crate::mixed::{Client, Connecting, Database, Failure, Request};
 use sim_core::verdict::Verdict;
 
 /// The errors that any fault can cause. Before the first fault, nothing explains them.

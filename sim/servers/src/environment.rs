@@ -11,13 +11,8 @@ use sim_hardware::streams::stream;
 use sim_harness::knobs;
 use sim_harness::knobs::Knobs;
 
-use sim_hardware::disk::DeviceOptions;
-use sim_hardware::disk::DiskOptions;
-use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::MILLION;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::disk::{DeviceOptions, DiskOptions, SimDisk};
+use sim_hardware::draw::{Draw, MILLION, below, chance};
 use sim_harness::Source;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

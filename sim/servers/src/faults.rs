@@ -18,11 +18,8 @@ use super::machines::{Machine, World};
 use super::network::ip_of;
 use super::scenario::MAX_MACHINES;
 use super::triggers::Trigger;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use sim_hardware::draw::{Draw, below, chance};
+use sim_harness::{Overrides, Source};
 
 /// If no probe has triggered a fault by then, it hits its own target.
 const PROBE_PATIENCE: Duration = Duration::from_secs(2);

@@ -19,12 +19,8 @@ use tokio::sync::mpsc::error::TrySendError;
 use super::environment::Interleaving;
 use super::machines::{Machine, World};
 use sim_core::host::stacks;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::coroutines::Interleaved;
-use sim_harness::coroutines::finish;
-use sim_harness::coroutines::take_stack;
+use sim_hardware::draw::{Dice, below, chance};
+use sim_harness::coroutines::{Interleaved, finish, take_stack};
 
 /// After so many sleeps, a job takes twice as many steps at once. So a million steps take less than 200 ms.
 const SLEEPS_PER_DOUBLING: u64 = 8;

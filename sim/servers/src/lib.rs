@@ -49,8 +49,7 @@ use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 
 use mixed::Kind;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use sim_harness::{Overrides, Source};
 
 pub use faults::{Fault, Step};
 pub use scenario::Scenario;

@@ -9,8 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::raft::Monitor;
-use engine::disk::AnyDisk;
-use engine::disk::{self, ErrorKind};
+use engine::disk::{self, AnyDisk, ErrorKind};
 use engine::node;
 use engine::plugin::Plugins;
 use engine::storage::{self, AnyStorage};
@@ -36,12 +35,9 @@ use super::rest::Inspection;
 use super::stores::Store;
 use super::trials::Trial;
 use super::triggers::Triggers;
-use sim_core::verdict::Finding;
-use sim_core::verdict::Verdict;
+use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, Draw as _, below};
 use sim_harness::encryption;
 
 /// The number of the machine of the clients and of the operator. No fault hits it.

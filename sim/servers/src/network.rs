@@ -23,10 +23,7 @@ use server::hosting::{Listener, Origin, Runtime, Socket, Task};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::resources::Resources;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, Draw as _, below, chance};
 
 /// The clocks of all machines begin about here, in milliseconds since 1970.
 const BEGINNING_MS: u64 = 1_800_000_000_000;

@@ -13,13 +13,9 @@ use sim_core::machine::scaled;
 use super::hold::Hold;
 use super::machines::{Machine, World};
 use super::network::elapsed;
-use sim_core::verdict::Finding;
-use sim_core::verdict::Verdict;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::chance;
-use sim_harness::checks::gauges;
-use sim_harness::checks::locks;
-use sim_harness::checks::monitor;
+use sim_core::verdict::{Finding, Verdict};
+use sim_hardware::draw::{Dice, chance};
+use sim_harness::checks::{gauges, locks, monitor};
 
 pub(super) type Node = engine::node::Node;
 

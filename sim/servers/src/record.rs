@@ -12,8 +12,7 @@ use tokio::sync::Notify;
 
 use super::network::elapsed;
 use super::{Servers, System as _};
-use sim_core::verdict::Finding;
-use sim_core::verdict::Verdict;
+use sim_core::verdict::{Finding, Verdict};
 
 pub struct Record {
     /// Its time is that of the last event, which is also known after a panic has ended the runtime.

@@ -12,10 +12,9 @@ use super::observer::Node;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
 use sim_hardware::draw::MILLION;
-use sim_harness::checks::consistency;
 use sim_harness::checks::divergence::Listing;
-use sim_harness::checks::gauges;
 use sim_harness::checks::gauges::Gauge;
+use sim_harness::checks::{consistency, gauges};
 
 /// The time for a node to come to rest, in seconds.
 const REST_SECONDS: u64 = 60;

@@ -16,12 +16,9 @@ use super::network::ip_of;
 use super::record::Record;
 use super::sql::Connection;
 use super::{Scenario, Trial, life_cycle};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use sim_core::host::stacks;
-use sim_core::host::thread_cpu_us;
-use sim_core::verdict::Finding;
-use sim_core::verdict::Verdict;
+use crate::mixed::{Failure, Mix};
+use sim_core::host::{stacks, thread_cpu_us};
+use sim_core::verdict::{Finding, Verdict};
 
 /// The time for a healthy cluster to agree on its members and its leader, in seconds. A new node may have to try twice.
 const SETTLE_SECONDS: u64 = 45;

@@ -10,14 +10,9 @@ use super::faults::{self, Fault, Step};
 use super::space::{self, FEWEST_ROWS, MOST_ROWS};
 use super::stores::Store;
 use super::trials::Trial;
-use crate::mixed::Kind;
-use crate::mixed::Shape;
-use crate::mixed::Work;
-use sim_hardware::draw::MILLION;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use crate::mixed::{Kind, Shape, Work};
+use sim_hardware::draw::{MILLION, below, chance};
+use sim_harness::{Overrides, Source};
 
 /// The most machines in a run, with those that join later.
 pub(super) const MAX_MACHINES: u8 = 12;

@@ -20,9 +20,7 @@ use super::run::settle;
 use super::sql::Connection;
 use super::trials::{Broken, require};
 use crate::mixed::Failure;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 
 /// More than any reserve of a run.
 const AMPLE: u64 = 64 << 20;

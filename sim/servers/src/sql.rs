@@ -13,9 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::machines::{Machine, World};
 use super::overdue::Peer;
-use crate::mixed::Client;
-use crate::mixed::Failure;
-use crate::mixed::Request;
+use crate::mixed::{Client, Failure, Request};
 
 /// A client gives up on a request after so long. That is longer than a node waits for a leader.
 const PATIENCE: Duration = Duration::from_secs(8);

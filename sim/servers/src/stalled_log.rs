@@ -5,8 +5,7 @@
 use server::hosting::LogQueue;
 
 use super::trials::{Broken, require};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 
 const LINES: u64 = 300;
 

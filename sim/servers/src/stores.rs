@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use engine::disk::AnyDisk;
-use engine::disk::DeferringDisk;
+use engine::disk::{AnyDisk, DeferringDisk};
 use engine::node::Freshness;
 use engine::plugin::Plugins;
 use engine::storage::{self, AnyStorage, Compaction, Compression, Engine};
@@ -14,9 +13,7 @@ use server::settings::Settings;
 use sim_core::machine::{Invalid, scaled};
 use sim_harness::Replacement;
 
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::Source;
 
 /// Each kind ignores the options that it does not have. Sizes are in bytes.

@@ -19,21 +19,16 @@ use server::directory::STORE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::backup::restore;
-use super::cancel;
 use super::faults::cut;
-use super::life_cycle;
 use super::machines::{Machine, World};
-use super::odd_node;
-use super::overload;
-use super::password;
 use super::run::settle;
 use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
+use super::{cancel, life_cycle, odd_node, overload, password};
 use crate::mixed::Failure;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, chance};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -13,8 +13,7 @@ use sim_core::branch::PLANTED;
 use tokio::sync::oneshot::{self, Receiver, Sender};
 
 use super::machines::Machine;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 
 /// What a fault waits for, once its time has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -21,9 +21,7 @@ use super::node::SingleNode;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
 use super::{CHECKER, SPLIT};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, below, chance};
 
 /// What a login is bound to. The bytes of a simulated connection are not really encrypted.
 pub const CERTIFICATE_HASH: &[u8] = b"the certificate";

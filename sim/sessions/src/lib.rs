@@ -28,16 +28,8 @@ use sim_harness::FaultsMode;
 use self::scene::Scene;
 use sim_core::host::stacks;
 use sim_core::verdict::Verdict;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::MILLION;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Configurations;
-use sim_harness::Engine;
-use sim_harness::Overrides;
-use sim_harness::Source;
-use sim_harness::shrink_plan;
+use sim_hardware::draw::{Dice, Draw as _, MILLION, below, chance};
+use sim_harness::{Configurations, Engine, Overrides, Source, shrink_plan};
 
 pub use dialogues::Topic;
 

@@ -6,8 +6,7 @@ use engine::Database;
 use sim_core::machine::Machine;
 
 use super::scene::Store;
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, chance};
 use sim_harness::swarm::choose;
 
 pub struct Maintenance {

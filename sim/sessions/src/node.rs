@@ -22,8 +22,7 @@ use engine_postgres::{Call, Response};
 
 use super::dialogues::direct::Knobs;
 use sim_core::host::stacks;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
+use sim_hardware::draw::{Dice, Draw as _};
 use sim_harness::coroutines::Interleaved;
 
 const SOUND: &str = "a node in memory has no faults";

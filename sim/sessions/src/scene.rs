@@ -14,9 +14,7 @@ use super::client::{Client, Host, Style};
 use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, Draw as _, below};
 
 pub type Store = AnyStorage;
 

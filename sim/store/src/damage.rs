@@ -6,9 +6,7 @@
 
 use sim_core::machine::{Damage, Fault, scaled};
 
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::swarm::choose;
 
 /// A restored disk has forgotten its writes, so these can only begin a series.

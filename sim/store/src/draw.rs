@@ -8,22 +8,15 @@ use std::num::NonZeroU16;
 
 use engine::knob;
 use sim_core::machine::{Class, Drive, Plan, scaled};
-use sim_harness::Layout;
-use sim_harness::Replacement;
-use sim_harness::StorageOptions;
 use sim_harness::knobs::Knobs;
+use sim_harness::{Layout, Replacement, StorageOptions};
 
 use super::faults::Faults;
 use super::keys::KeySet;
 use super::{Options, Scenario, workload};
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::Configurations;
-use sim_harness::Engine;
-use sim_harness::Overrides;
-use sim_harness::Source;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::swarm::choose;
+use sim_harness::{Configurations, Engine, Overrides, Source};
 
 /// How many operations take about 0.15 CPU seconds.
 const OPERATIONS: usize = 2_700;

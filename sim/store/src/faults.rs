@@ -9,9 +9,7 @@ use sim_hardware::faults::FaultName;
 
 use super::operation::{Value, Write};
 use super::{Operation, Scenario, damage};
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::Overrides;
 use sim_harness::swarm::choose;
 

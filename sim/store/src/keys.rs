@@ -16,9 +16,7 @@ use engine::storage::{GROUP_END, VERSION_BYTES};
 use serde::{Deserialize, Serialize};
 
 use super::Options;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
+use sim_hardware::draw::{Dice, below, chance};
 use sim_harness::swarm::choose;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,11 +34,7 @@ use self::keys::KeySet;
 use self::run::Target;
 use sim_core::host::stacks;
 use sim_hardware::disk::Effect;
-use sim_harness::Configurations;
-use sim_harness::Engine;
-use sim_harness::Overrides;
-use sim_harness::Source;
-use sim_harness::shrink_plan;
+use sim_harness::{Configurations, Engine, Overrides, Source, shrink_plan};
 
 pub(crate) use draw::draw;
 pub use operation::{Operation, Value, Write};

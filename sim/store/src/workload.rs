@@ -5,12 +5,8 @@
 use std::ops::Bound;
 
 use super::operation::{Operation, Value, Write};
-use sim_hardware::draw::Draw;
-use sim_hardware::draw::MILLION;
-use sim_hardware::draw::below;
-use sim_hardware::draw::chance;
-use sim_harness::swarm::Swarm;
-use sim_harness::swarm::choose;
+use sim_hardware::draw::{Draw, MILLION, below, chance};
+use sim_harness::swarm::{Swarm, choose};
 
 #[derive(Clone, Copy)]
 enum Kind {

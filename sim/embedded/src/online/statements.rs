@@ -9,8 +9,7 @@ use super::{COLUMNS, Difference, KEYS, Row, define_twice, rows};
 use crate::operation::journal;
 use crate::run::Store;
 use crate::schedule::Schedule;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 use sim_harness::swarm::choose;
 
 /// Each transaction has so many stamps.

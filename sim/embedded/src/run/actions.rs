@@ -5,22 +5,11 @@ use engine::sql::{Failure, SqlState};
 use sim_core::machine::Ending;
 
 use super::{Database, HeldSnapshot, Run, Store};
-use crate::audit;
-use crate::audit::BEGIN;
-use crate::audit::COMMIT;
-use crate::counter;
-use crate::ledger::CHECKERS;
-use crate::ledger::Ids;
-use crate::ledger::Snapshot;
-use crate::ledger::broken;
-use crate::ledger::check_repeated;
-use crate::online::Statements;
-use crate::online::is_violation;
-use crate::operation;
-use crate::operation::Action;
-use crate::operation::Change;
-use crate::operation::NUMBER;
-use crate::trial;
+use crate::audit::{BEGIN, COMMIT};
+use crate::ledger::{CHECKERS, Ids, Snapshot, broken, check_repeated};
+use crate::online::{Statements, is_violation};
+use crate::operation::{Action, Change, NUMBER};
+use crate::{audit, counter, operation, trial};
 
 fn set_locking(session: &mut Session<Store>, locks: bool) -> Result<(), Failure> {
     session.execute(if locks { "SET implicit_locks = on" } else { "SET implicit_locks = off" }).map(drop)

@@ -8,8 +8,7 @@ use engine::mvcc::{Commit, Error, Outgoing, Part, Stage, StageId, Txn, Version};
 use super::model::{Footprint, Writes, compare};
 use super::running::Running;
 use super::{Host, Store, Trial, unless_full};
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Draw as _, below};
 use sim_harness::swarm::choose;
 
 /// The log entries of a stage that are still to be applied. They outlive a restart of the store.

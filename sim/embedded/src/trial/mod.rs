@@ -27,10 +27,8 @@ use self::model::{History, RETIREMENT, SCHEMA, TABLES, Writes, check_read, compa
 use self::replicas::PendingChecksum;
 use self::running::{Access, Running};
 use self::storage::Refusing;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
-use sim_harness::swarm::Swarm;
-use sim_harness::swarm::choose;
+use sim_hardware::draw::{Dice, below};
+use sim_harness::swarm::{Swarm, choose};
 
 type Store = mvcc::Store<Refusing>;
 

@@ -8,8 +8,7 @@ use engine::mvcc::{Error, Lent, ROWS, Read, Time, Transaction, Version, space};
 use engine::storage::{KeyRange, Packed, Pair};
 
 use super::Store;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 
 /// Keys are known by their rank.
 pub const KEYS: usize = 10;

@@ -5,9 +5,7 @@ use engine::mvcc::{Error, Isolation, Past, Read, Savepoint, Transaction, Txn, Ve
 
 use super::model::{Footprint, History, RETIREMENT, Writes, check_read, draw_ranks, key, value};
 use super::{Store, unless_full};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, Draw as _, below};
 use sim_harness::swarm::choose;
 
 #[derive(Clone, Copy, Debug)]

@@ -11,9 +11,7 @@ use engine_base::latch::Latch;
 use super::model::{Footprint, RETIREMENT, State, check_read, compare, draw_ranks, key};
 use super::running::{Running, draw_change, write};
 use super::{Step, Trial, unless_full};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, Draw as _, below};
 
 impl Trial {
     pub fn run_statement(&mut self, session: usize) -> Result<()> {

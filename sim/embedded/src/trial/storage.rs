@@ -5,8 +5,7 @@ use std::ops::Range;
 use engine::disk::{self, ErrorKind};
 use engine::storage::{Batch, Block, Entry, Error, KeyRange, Lent, Memory, Packed, Pair, Status, Storage};
 
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 
 #[derive(Clone, Default)]
 pub struct Refusing {

@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 
 use super::ingredients::{Generators, Kind, Place, Step};
 use super::work::{Choices, Ending, Level, Operation};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw;
+use sim_hardware::draw::{Dice, Draw};
 
 /// The mean number of operations in a phase.
 const PHASE_OPERATIONS: u8 = 25;

@@ -8,8 +8,7 @@ use sim_core::machine::{Invalid, scaled};
 
 use super::draw;
 use super::ingredients::{Kind, Place, Step};
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::below;
+use sim_hardware::draw::{Dice, below};
 use sim_harness::Source;
 
 const MAX_SPACING: u8 = 32;

@@ -4,11 +4,8 @@ use bytes::BufMut as _;
 use engine_postgres::message::{Frontend, Status};
 
 use super::direct::Knobs;
-use crate::client::Client;
-use crate::client::Style;
-use crate::client::batch;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, Style, batch};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// Each means something special in some format.

@@ -10,10 +10,8 @@ use engine::sql::{Error, ServerSetting, ServerSettings, SessionDefault};
 use engine_base::latch::Latch;
 use engine_postgres::message::Status;
 
-use crate::client::Client;
-use crate::client::Style;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, Style};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 type Setting = (&'static str, &'static [&'static str]);

@@ -5,8 +5,7 @@ use engine::Database;
 use engine::database::DatabaseOptions;
 
 use super::direct::Knobs;
-use crate::scene::Scene;
-use crate::scene::Store;
+use crate::scene::{Scene, Store};
 use sim_hardware::draw::chance;
 
 /// Moves seven of eight dialogues to an empty database in memory. Most of these skip the step checks while the returned knobs live.

@@ -5,8 +5,7 @@
 
 use engine_postgres::message::Status;
 
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 struct Limit {

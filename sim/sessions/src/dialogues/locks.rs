@@ -2,8 +2,7 @@
 //! waiting. The tables of conflicts are those of the chapter "Explicit Locking" in PostgreSQL's manual.
 
 use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// The modes of a lock on a table. An `x` marks each mode that it conflicts with, in the same order.

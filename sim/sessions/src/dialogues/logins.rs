@@ -11,13 +11,9 @@ use engine_postgres::{Encryption, Guard, Locality, Patience};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
-use crate::client::CERTIFICATE_HASH;
-use crate::client::Client;
-use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::startup;
+use crate::client::{CERTIFICATE_HASH, Client, query};
+use crate::said::{Said, Wrong};
+use crate::scene::{Scene, startup};
 
 const SUPERUSER: &str = "orrery";
 const READY: Said = Said::Ready(Status::Idle);

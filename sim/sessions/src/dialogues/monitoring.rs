@@ -8,13 +8,9 @@ use engine::sql;
 use engine_postgres::message::Status;
 use engine_postgres::monitor::{Attempt, Event, Monitor, Observer, Origin};
 
-use crate::client::Client;
-use crate::client::Style;
-use crate::client::batch;
-use crate::said::Said;
-use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::startup;
+use crate::client::{Client, Style, batch};
+use crate::said::{Said, Wrong};
+use crate::scene::{Scene, startup};
 
 const ACTIVITY: &str = "SELECT pid, usename, coalesce(state, '-'), query FROM pg_stat_activity ORDER BY pid";
 const TOTALS: &str = "SELECT query, calls, rows FROM pg_stat_statements JOIN pg_roles ON userid = oid \

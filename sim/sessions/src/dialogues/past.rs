@@ -14,8 +14,7 @@ use engine::sql::{AsOf, Failure, SqlState};
 
 use super::direct::{compare, require};
 use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::Store;
+use crate::scene::{Scene, Store};
 
 const TURNS_PER_STEP: usize = 12;
 const KEYS: usize = 4;

@@ -6,12 +6,8 @@ use std::collections::BTreeMap;
 
 use engine_postgres::message::{Frontend, Status};
 
-use crate::client::Client;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, bind, execute, parse};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// The keys of rows, and their values, are below this.

@@ -9,11 +9,8 @@ use std::collections::BTreeSet;
 use engine_postgres::message::{Frontend, Status};
 
 use self::Object::{Function, Schema, Sequence, Table, View};
-use crate::client::Client;
-use crate::client::Style;
-use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, Style, query};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 const SETUP: &str = "CREATE USER r0; CREATE USER r1; CREATE USER r2;

@@ -7,10 +7,8 @@ use checkers::relational::{
 };
 use engine_postgres::message::Status;
 
-use crate::client::Client;
-use crate::client::batch;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, batch};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 use sim_hardware::draw::Draw as _;
 

@@ -2,14 +2,9 @@
 
 use engine_postgres::message::{CancelKey, Frontend, Greeting, Status, Target};
 
-use crate::client::Client;
-use crate::client::batch;
-use crate::client::execute;
-use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::startup;
+use crate::client::{Client, batch, execute, query};
+use crate::said::{Said, Wrong};
+use crate::scene::{Scene, startup};
 
 const READY: Said = Said::Ready(Status::Idle);
 

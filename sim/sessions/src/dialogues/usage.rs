@@ -5,10 +5,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::client::Client;
-use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, query};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// The rows of the parent table. A row refers to the parent `id % PARENTS`.

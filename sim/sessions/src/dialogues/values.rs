@@ -7,12 +7,8 @@ use bytes::Bytes;
 use engine_postgres::message::{Bind, Frontend, Status, Target};
 
 use super::copy::encoded;
-use crate::client::Client;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, bind, execute, parse};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// Types with their OIDs, and values as PostgreSQL writes them.

@@ -5,13 +5,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::Request;
-use crate::mixed::session::Session;
-use crate::mixed::session::first_column;
+use crate::mixed::session::{Session, first_column};
 use crate::mixed::versions::Subject;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix, Request};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

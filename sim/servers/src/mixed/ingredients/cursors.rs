@@ -8,13 +8,10 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Request;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Table;
-use crate::mixed::session::Session;
-use crate::mixed::session::View;
+use crate::mixed::lists::{Read, Table};
+use crate::mixed::session::{Session, View};
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Request};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -16,13 +16,10 @@ use engine_postgres::driver::TextResult;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::Request;
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
-use crate::mixed::work::Choices;
-use crate::mixed::work::Level;
+use crate::mixed::work::{Choices, Level};
+use crate::mixed::{Failure, Mix, Request};
 use sim_hardware::draw::Draw;
 
 /// The model names a schema after a client. All clients use that of this one.

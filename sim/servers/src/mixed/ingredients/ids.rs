@@ -11,8 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{Ingredient, Place};
 use crate::mixed::Failure;
 use crate::mixed::session::Session;
-use crate::mixed::work::Choices;
-use crate::mixed::work::Level;
+use crate::mixed::work::{Choices, Level};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

@@ -6,15 +6,11 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::Request;
-use crate::mixed::lists::Table;
-use crate::mixed::lists::Tag;
-use crate::mixed::lists::Write;
+use crate::mixed::lists::{Table, Tag, Write};
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix, Request};
 
 /// The rows of `bulk`. With their index entries, they exceed the size up to which TRUNCATE deletes rows one by one.
 const ROWS: i64 = 120;

@@ -8,15 +8,11 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Rows;
-use crate::mixed::lists::Table;
+use crate::mixed::lists::{Read, Rows, Table};
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
-use crate::mixed::work::Choices;
-use crate::mixed::work::Level;
+use crate::mixed::work::{Choices, Level};
+use crate::mixed::{Failure, Mix};
 
 const ROW_LOCKS: [&str; 4] = [" FOR UPDATE", " FOR SHARE", " FOR NO KEY UPDATE", " FOR UPDATE NOWAIT"];
 

@@ -7,11 +7,10 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Request;
 use crate::mixed::lists::Rows;
 use crate::mixed::session::Session;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Request};
 
 /// Each takes a way of its own through a session, and none may end the transaction of its batch. New ones go to the end.
 const INTERLUDES: [&str; 10] = [

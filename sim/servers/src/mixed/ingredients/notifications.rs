@@ -10,11 +10,10 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

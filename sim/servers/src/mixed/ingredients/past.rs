@@ -11,10 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{Ingredient, Kind, Place};
 use crate::mixed::Failure;
 use crate::mixed::history::List;
-use crate::mixed::lists::Path;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Rows;
-use crate::mixed::lists::Write;
+use crate::mixed::lists::{Path, Read, Rows, Write};
 use crate::mixed::session::Session;
 use crate::mixed::work::Choices;
 

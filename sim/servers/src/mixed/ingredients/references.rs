@@ -6,10 +6,9 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
 use crate::mixed::session::Session;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix};
 
 const PARENTS: u8 = 64;
 

@@ -12,14 +12,11 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Table;
+use crate::mixed::lists::{Read, Table};
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
-use crate::mixed::work::Choices;
-use crate::mixed::work::Level;
+use crate::mixed::work::{Choices, Level};
+use crate::mixed::{Failure, Mix};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

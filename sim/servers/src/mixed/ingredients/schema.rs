@@ -7,13 +7,10 @@ use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::lists::Path;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Table;
+use crate::mixed::lists::{Path, Read, Table};
 use crate::mixed::session::Session;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

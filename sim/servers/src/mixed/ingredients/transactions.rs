@@ -5,16 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
-use crate::mixed::Failure;
-use crate::mixed::Mix;
-use crate::mixed::Request;
-use crate::mixed::lists::COLUMNS;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Table;
-use crate::mixed::lists::Write;
+use crate::mixed::lists::{COLUMNS, Read, Table, Write};
 use crate::mixed::session::Session;
-use crate::mixed::versions;
 use crate::mixed::work::Choices;
+use crate::mixed::{Failure, Mix, Request, versions};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]

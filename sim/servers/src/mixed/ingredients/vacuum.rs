@@ -4,8 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Ingredient, Place};
 use crate::mixed::Failure;
-use crate::mixed::lists::Read;
-use crate::mixed::lists::Table;
+use crate::mixed::lists::{Read, Table};
 use crate::mixed::session::Session;
 use crate::mixed::work::Choices;
 

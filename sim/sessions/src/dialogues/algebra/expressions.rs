@@ -3,8 +3,7 @@
 use super::Focus;
 use super::tables::{self, SMALLEST};
 use super::tree::{Alias, Expression, Generator, Node, WORK_PER_CALL, column};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
+use crate::dialogues::rows::{Row, Value};
 
 /// SQL with `@` and `#` for the operands, and its meaning.
 pub type Operator = (&'static str, fn(Value, Value) -> Value);

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use super::conditions::COMPARISONS;
 use super::order::Order;
 use super::tree::{Alias, Bindings, Expression, Generator, Relation, column, within};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
+use crate::dialogues::rows::{Row, Value};
 
 /// Where an aggregate has integers, and where values of the domain.
 #[derive(Clone, Copy, PartialEq, Eq)]

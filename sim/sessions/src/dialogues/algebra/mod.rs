@@ -38,21 +38,13 @@ use self::statements::{Root, Statement};
 use self::tables::{DOCUMENTS, SMALLEST};
 use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
-use crate::client::Client;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
-use crate::client::query;
+use crate::client::{Client, bind, execute, parse, query};
 use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::Store;
-use sim_hardware::disk::DiskOptions;
-use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::Dice;
-use sim_hardware::draw::Draw as _;
+use crate::scene::{Scene, Store};
+use sim_hardware::disk::{DiskOptions, SimDisk};
+use sim_hardware::draw::{Dice, Draw as _};
 use sim_hardware::streams::stream;
-use sim_harness::encryption;
-use sim_harness::knobs;
+use sim_harness::{encryption, knobs};
 
 /// The model is much cheaper than the database, so it picks the trees that are worth running.
 const DRAWS_PER_STATEMENT: usize = 8;

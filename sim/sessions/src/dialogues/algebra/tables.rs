@@ -4,8 +4,7 @@ use super::Focus;
 use super::domain::Domain;
 use super::order::Order;
 use super::tree::COLUMNS;
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
+use crate::dialogues::rows::{Row, Value};
 use crate::scene::Scene;
 
 /// The least and the most rows with which each table begins.

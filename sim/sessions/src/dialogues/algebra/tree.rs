@@ -7,9 +7,7 @@ use super::Focus;
 use super::domain::Domain;
 use super::order::Order;
 use super::tables::Table;
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::rows::{Row, Value, sorted};
 use crate::scene::Scene;
 
 /// The number of an item of FROM. It is unique in its query.

@@ -3,8 +3,7 @@
 use super::domain::Domain;
 use super::order::Order;
 use super::tree::{Alias, Bindings, Generator, Relation};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
+use crate::dialogues::rows::{Row, Value};
 use crate::scene::Scene;
 
 /// What a function can read for one row.

@@ -10,8 +10,7 @@ mod statements;
 use self::model::{COLUMNS, Model, Violations};
 use self::statements::{Generator, Statement};
 use super::rows::{Outcome, Row, outcome, sorted};
-use crate::client::Client;
-use crate::client::query;
+use crate::client::{Client, query};
 use crate::said::Wrong;
 use crate::scene::Scene;
 

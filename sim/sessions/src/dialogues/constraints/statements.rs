@@ -1,10 +1,7 @@
 //! Draws statements, each with the model after it. In their SQL, `@0` stands for the first table.
 
 use super::model::{Action, COLUMNS, Change, Constraint, K, Model, Rule, Timing, Violations};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::literal;
-use crate::dialogues::rows::tuple;
+use crate::dialogues::rows::{Row, Value, literal, tuple};
 use crate::scene::Scene;
 
 /// These change no row and no constraint. `#` stands for a table.

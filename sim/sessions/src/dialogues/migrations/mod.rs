@@ -29,12 +29,9 @@ use self::new_objects::Feature;
 use self::object::{Id, Kind, Object};
 use self::sql::list;
 use super::direct::Knobs;
-use crate::client::Client;
-use crate::client::query;
-use crate::said::Said;
-use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::Store;
+use crate::client::{Client, query};
+use crate::said::{Said, Wrong};
+use crate::scene::{Scene, Store};
 
 /// With these, a table of a few rows counts as large, its changes spill, and a node stages their commits.
 const KNOBS: &[(&str, &[usize])] = &[

@@ -13,8 +13,7 @@ use engine::sql::{Failure, Output, Prepared, SqlState};
 use super::PLAIN_KNOBS;
 use super::databases::unexpected;
 use super::grammar::Grammar;
-use crate::dialogues::direct::Knobs;
-use crate::dialogues::direct::compare;
+use crate::dialogues::direct::{Knobs, compare};
 use crate::said::Wrong;
 use crate::scene::Scene;
 

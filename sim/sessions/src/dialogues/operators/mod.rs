@@ -17,8 +17,7 @@ mod tables;
 use engine::Database;
 use engine::database::DatabaseOptions;
 use engine::disk::MemDisk;
-use engine::storage::AnyStorage;
-use engine::storage::BitCask;
+use engine::storage::{AnyStorage, BitCask};
 
 use self::databases::{Answer, Side};
 use self::grammar::{Grammar, Pair};

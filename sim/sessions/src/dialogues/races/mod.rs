@@ -18,8 +18,7 @@ use self::state::State;
 use self::statement::{KEYS, Range, Statement};
 use self::transaction::{Level, Transaction};
 use super::rows::{Outcome, Row, outcome, sorted};
-use crate::client::Client;
-use crate::client::batch;
+use crate::client::{Client, batch};
 use crate::said::Wrong;
 use crate::scene::Scene;
 

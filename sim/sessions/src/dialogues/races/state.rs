@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use super::schema::{Action, CHILD, K, Object, PARENT, PARTIAL_BELOW, Schema, U, V};
 use super::statement::{KEYS, Range, Statement};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::rows::{Row, Value, sorted};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct State {

@@ -4,10 +4,7 @@ use std::collections::BTreeSet;
 
 use super::schema::{CHILD, COLUMNS, K, Object, PARTIAL_BELOW, Schema, U};
 use super::state::key;
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::literal;
-use crate::dialogues::rows::tuple;
+use crate::dialogues::rows::{Row, Value, literal, tuple};
 use crate::scene::Scene;
 
 /// How many values `k` and `u` take.

@@ -12,10 +12,7 @@ use super::prepared::{Binding, Prepared};
 use super::request::{Command, Pipeline, Request};
 use super::tables::{DIVISION_BY_ZERO, Query, Rows, Verb, listed};
 use super::transactions::{Access, Block};
-use crate::client::Style;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
+use crate::client::{Style, bind, execute, parse};
 use crate::said::Said;
 use crate::scene::Scene;
 

@@ -32,13 +32,9 @@ use self::model::{Model, Session};
 use self::request::{Batch, Command, Ending, Request};
 use self::statement::Statement;
 use self::transactions::{Block, Control};
-use crate::client::Client;
-use crate::client::Style;
-use crate::client::encode;
-use crate::said::Said;
-use crate::said::Wrong;
-use crate::scene::Scene;
-use crate::scene::startup;
+use crate::client::{Client, Style, encode};
+use crate::said::{Said, Wrong};
+use crate::scene::{Scene, startup};
 
 const CLIENTS: usize = 3;
 const BATCHES_PER_STEP: usize = 40;

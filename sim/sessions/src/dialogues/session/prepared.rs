@@ -9,12 +9,8 @@ use super::model::{Model, Outcome, Session, Stop, require};
 use super::request::{Command, Request};
 use super::tables::Query;
 use super::transactions::Access;
-use crate::client::Client;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, bind, execute, parse};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// The OID of the type.

@@ -13,11 +13,7 @@ use super::prepared::{PreparedCommand, PreparedMessage};
 use super::statement::Statement;
 use super::tables::{Query, Verb};
 use super::transactions::{Block, Control};
-use crate::client::Style;
-use crate::client::bind;
-use crate::client::execute;
-use crate::client::parse;
-use crate::client::query;
+use crate::client::{Style, bind, execute, parse, query};
 use crate::said::Said;
 use crate::scene::Scene;
 

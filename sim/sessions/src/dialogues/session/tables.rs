@@ -10,10 +10,8 @@ use super::catalog::{Catalog, Table};
 use super::features::{Feature, Mix};
 use super::model::{Database, Model, Outcome, Session, require};
 use super::transactions::Access;
-use crate::client::Client;
-use crate::client::Style;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::client::{Client, Style};
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 /// A set of keys, as bits. The session in slot 1 writes the keys from 8 to 15.

@@ -14,8 +14,7 @@ mod transaction;
 use std::fmt::Debug;
 
 use engine::mvcc::{Error, Snapshot, Store, Version};
-use engine::storage::AnyStorage;
-use engine::storage::KeyRange;
+use engine::storage::{AnyStorage, KeyRange};
 use engine_base::latch::Latch;
 
 use self::keys::{TABLES, Values};

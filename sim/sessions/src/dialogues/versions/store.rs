@@ -4,8 +4,7 @@ use std::ops::Bound;
 
 use engine::encoding::keycode::prefix_range;
 use engine::mvcc::{Error, Store, Time, Version, space};
-use engine::storage::AnyStorage;
-use engine::storage::{Pair, Storage as _};
+use engine::storage::{AnyStorage, Pair, Storage as _};
 
 use super::keys::{self, ALTERED, KEYS, KeySet, OBJECT, TABLES};
 use super::model::{Commit, Write};

@@ -3,9 +3,7 @@
 use std::rc::Rc;
 
 use super::model::State;
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::literal;
+use crate::dialogues::rows::{Row, Value, literal};
 use crate::scene::Scene;
 
 pub const VALUES: usize = 6;

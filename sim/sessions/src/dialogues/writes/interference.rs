@@ -1,8 +1,7 @@
 //! A BEFORE trigger that writes to its own table. The statement must fail if it has yet to change the same row.
 
 use super::Dialogue;
-use crate::dialogues::rows::outcome;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::rows::{outcome, sorted};
 use crate::said::Wrong;
 
 const TRIGGERED_DATA_CHANGE: &str = "27000";

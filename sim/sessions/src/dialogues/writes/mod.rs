@@ -21,12 +21,9 @@ use self::schema::Schema;
 use self::triggers::{TRIGGERS, Trigger};
 use super::direct::Knobs;
 use super::rows::{Row, outcome, sorted};
-use crate::client::Client;
-use crate::client::batch;
-use crate::client::query;
+use crate::client::{Client, batch, query};
 use crate::node::Interruption;
-use crate::said::Said;
-use crate::said::Wrong;
+use crate::said::{Said, Wrong};
 use crate::scene::Scene;
 
 const STATEMENTS_PER_STEP: usize = 4;

@@ -4,8 +4,7 @@ use std::rc::Rc;
 
 use super::schema::{Action, CHILD, DEFAULTS, ForeignKey, PARENT, Schema};
 use super::triggers::{Moment, TRIGGERS, Trigger};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
+use crate::dialogues::rows::{Row, Value};
 
 /// The class of all violated constraints. Which one is noticed first depends on the order of the rows.
 pub const VIOLATION: &str = "23";

@@ -6,9 +6,7 @@ use super::expressions::{Expression, Level, NULLS, Scope, VALUES};
 use super::model::{Outcome, State, Statement, Stop, VIOLATION, require};
 use super::schema::Schema;
 use super::statements::{self, CARDINALITY_VIOLATION};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::Value;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::rows::{Row, Value, sorted};
 use crate::scene::Scene;
 
 const VARIABLES: &[&str] = &["x", "y", "z", "i", "found::int"];

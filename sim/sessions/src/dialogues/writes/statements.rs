@@ -5,8 +5,7 @@
 use super::expressions::{COLUMNS, Expression, Level, NULLS, Scope, VALUES};
 use super::model::{Change, Columns, Event, Outcome, State, Statement, assume, require};
 use super::schema::{DEFAULTS, Schema};
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::rows::{Row, sorted};
 use crate::scene::Scene;
 
 pub const CARDINALITY_VIOLATION: &str = "21000";

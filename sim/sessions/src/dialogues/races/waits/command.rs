@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use super::super::schema::{K, Object, Schema};
 use super::super::statement::{KEYS, Range, Statement};
 use super::super::transaction::Level;
-use crate::dialogues::locks::ROW_MODES;
-use crate::dialogues::locks::TABLE_MODES;
+use crate::dialogues::locks::{ROW_MODES, TABLE_MODES};
 use crate::scene::Scene;
 
 /// Places in [`TABLE_MODES`]. Advisory locks have these two modes.

@@ -13,10 +13,8 @@ use super::command::{Command, FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_UPDATE, Func
 use super::session::{Held, Open, Pending, Saved, Session, Snapshot};
 use super::{Committed, Network, Round};
 use crate::dialogues::direct::compare;
-use crate::dialogues::locks::ROW_EXCLUSIVE;
-use crate::dialogues::locks::ROW_SHARE;
-use crate::dialogues::rows::Row;
-use crate::dialogues::rows::sorted;
+use crate::dialogues::locks::{ROW_EXCLUSIVE, ROW_SHARE};
+use crate::dialogues::rows::{Row, sorted};
 use crate::said::Wrong;
 
 pub fn values(output: &Output) -> &[Vec<Value>] {
