@@ -26,7 +26,7 @@ use engine_mvcc::{Read, Transaction};
 
 type Result<T> = std::result::Result<T, Failure>;
 
-/// The most rounds of cascading changes.
+/// The most rounds of cascading updates, which can go in a circle. Each round of deletes leaves fewer rows, so those end by themselves.
 const MAX_ROUNDS: usize = 1000;
 
 /// The changes of a statement that foreign keys have to react to.
@@ -176,12 +176,12 @@ impl<'a> References<'a> {
     pub fn settle(writing: &mut Writing<'_>) -> Result<()> {
         let mut rounds = 0;
         while !writing.references.gone.is_empty() {
-            rounds += 1;
+            let gone = writing.references.gone.remove(0);
+            rounds += usize::from(gone.has_updates);
             if rounds > MAX_ROUNDS {
-                let message = format!("foreign key actions cascade through more than {MAX_ROUNDS} rounds");
+                let message = format!("foreign key actions update keys in more than {MAX_ROUNDS} rounds");
                 return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
             }
-            let gone = writing.references.gone.remove(0);
             actions::round(&gone, writing)?;
         }
         let mut checks = std::mem::take(&mut writing.references.checks);
