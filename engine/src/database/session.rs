@@ -285,8 +285,10 @@ impl<S: Storage> Session<S> {
     /// Prepares the next run of a statement that has stopped for a sequence.
     fn reserve(&mut self) -> Result<()> {
         let wanted = self.inputs.wanted().expect("the statement has stopped for it");
-        self.shared.reserve(&wanted)?;
-        self.inputs.grant(&wanted);
+        match self.shared.reserve(&wanted) {
+            Err(Failure::Sql(error)) => self.inputs.refuse(error)?,
+            reserved => reserved.map(|()| self.inputs.grant(&wanted))?,
+        }
         if let Some(mut claims) = self.state.txn().and_then(Txn::claims) {
             claims.begin_again();
         }

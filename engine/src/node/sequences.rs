@@ -200,7 +200,9 @@ impl Gateway {
             return self.lock(*done, out);
         }
         done.place.begin_again();
-        self.go_on(*done, result.map(|_| Next::Again).map_err(Failure::from), out)
+        let inputs = done.variables.inputs().expect("only a session stops for a sequence");
+        let next = result.map(drop).or_else(|error| inputs.refuse(error)).map(|()| Next::Again);
+        self.go_on(*done, next.map_err(Failure::from), out)
     }
 
     pub(super) fn release_sequences(&mut self) -> Result<(), Error> {

@@ -84,6 +84,8 @@ struct Journal {
     /// Where the sequence stood before a call, unless that is where the call before has left it.
     seen: BTreeMap<usize, Position>,
     reservations: usize,
+    /// The error of the calls behind the recorded ones, once the host has found the sequence at its limit.
+    exhaustion: Option<Error>,
     run: Run,
 }
 
@@ -261,6 +263,7 @@ impl Inputs {
                 journal = statement.journals.get_mut(&instance).expect("just inserted");
                 let drawn = if self.may_be_behind() { None } else { journal.draw(&sequence, &self.blocks) };
                 let Some(value) = drawn else {
+                    journal.exhaustion.clone().map_or(Ok(()), Err)?;
                     draws.wanted = Some(Wanted { sequence, position: None, used: journal.run.calls });
                     return Err(stop());
                 };
@@ -414,7 +417,7 @@ impl Inputs {
             let Some(journal) = statement.journals.get_mut(&wanted.sequence.instance) else { return };
             if let Some(position) = wanted.position {
                 journal.entries.push((journal.len(), Entry::Set(position)));
-                journal.run.deferred = None;
+                (journal.run.deferred, journal.exhaustion) = (None, None);
                 statement.sets += 1;
                 return;
             }
@@ -423,6 +426,21 @@ impl Inputs {
                 (0..=wanted.used).map_while(|_| journal.draw(&wanted.sequence, &self.blocks)).for_each(drop);
             }
         });
+    }
+
+    /// Takes the error with which a reservation has failed. If the sequence is at its limit, the next run raises that at the call, where
+    /// a handler can catch it. Any other error ends the statement.
+    pub fn refuse(&self, error: Error) -> Result<(), Error> {
+        let wanted = self.wanted().filter(|_| error.state == SqlState::SEQUENCE_LIMIT);
+        self.draw(|draws| {
+            match wanted.and_then(|wanted| draws.sequences.statement.journals.get_mut(&wanted.sequence.instance)) {
+                Some(journal) => {
+                    journal.exhaustion = Some(error);
+                    Ok(())
+                }
+                None => Err(error),
+            }
+        })
     }
 
     /// The result of the last run is about to leave. The values that only earlier runs have drawn go back.
