@@ -17,12 +17,12 @@ use crate::conversation::Conversation;
 use crate::cursor::Cursor;
 use crate::failure::Failure;
 use crate::message::{Backend, Bind, Frontend, Target};
-use crate::parsing::size_of_tree;
 use crate::repeated::SentIn;
 use crate::report::{Report, tag};
 use crate::rows::Results;
 use crate::stream::{size_of_output, size_of_rows};
 use crate::value::{self, Formats, Parameter};
+use engine::sql::memory::size_of_tree;
 
 /// The first columns that a client has seen of a prepared statement. The statement shares them with its portals.
 pub type Known = Arc<OnceLock<Arc<Description>>>;

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use engine::sql::memory::Reservation;
+use engine::sql::memory::{Reservation, TREE_RATIO, size_of_tree};
 use engine::sql::{length_of_code, parse_until};
 use engine_base::latch::Latch;
 
@@ -23,23 +23,6 @@ knob! {
 
 pub(crate) fn is_long(text: &str) -> bool {
     text.len() > PARSED_AT_ONCE.get()
-}
-
-/// A syntax tree takes about so many bytes for each byte of its text outside of strings.
-const TREE_RATIO: usize = 64;
-
-/// Estimates the memory for the largest syntax tree of the statements in a text.
-pub(crate) fn size_of_tree(text: &str) -> usize {
-    let (mut longest, mut length, mut is_quoted) = (0, 0, false);
-    for byte in text.bytes() {
-        match byte {
-            b'\'' => is_quoted = !is_quoted,
-            _ if is_quoted => {}
-            b';' => longest = longest.max(std::mem::take(&mut length)),
-            _ => length += 1,
-        }
-    }
-    TREE_RATIO * longest.max(length)
 }
 
 /// The parsing of a long text, which any thread can run.

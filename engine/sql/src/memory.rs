@@ -27,6 +27,23 @@ const UNIT: usize = 64 << 10;
 /// An operator gets so much however full the budget is, so that it makes progress.
 const LEAST_FOR_OPERATOR: usize = 1 << 20;
 
+/// A syntax tree takes about so many bytes for each byte of its text outside of strings.
+pub const TREE_RATIO: usize = 64;
+
+/// Estimates the memory for the largest syntax tree of the statements in a text.
+pub fn size_of_tree(text: &str) -> usize {
+    let (mut longest, mut length, mut is_quoted) = (0, 0, false);
+    for byte in text.bytes() {
+        match byte {
+            b'\'' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b';' => longest = longest.max(std::mem::take(&mut length)),
+            _ => length += 1,
+        }
+    }
+    TREE_RATIO * longest.max(length)
+}
+
 /// Clones share the budget. The default one has no limit, and counts nothing.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryBudget(Option<Arc<Counts>>);

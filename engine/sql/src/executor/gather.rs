@@ -32,6 +32,7 @@ use super::sieve::Sieve;
 use super::{Boxed, Context, Operator, Outer, Position, build_at, is_point};
 use crate::algebra::{Expr, JoinMethod, Node};
 use crate::error::Failure;
+use crate::memory::Reservation;
 use engine_mvcc::Parallel;
 use engine_storage::KeyRange;
 
@@ -120,6 +121,8 @@ struct Division<'a> {
     taken: usize,
     /// Rows of taken parts.
     ready: VecDeque<Batch>,
+    /// For those of the last round.
+    reservations: Vec<Reservation>,
     /// Whether a further round may give rows.
     goes_on: bool,
     /// Whether the consumer returns nothing before it has all rows. Only then may the leader meet an error ahead of time.
@@ -166,15 +169,17 @@ fn is_self_contained(node: &Node, depth: usize) -> bool {
     suits
 }
 
-/// All rows of a part.
-pub(super) fn drain(ctx: &Context<'_>, input: &mut dyn Operator) -> Result<Option<Vec<Batch>>, Failure> {
+/// All rows of a part, with the reservation that lasts while they wait for the leader.
+pub(super) fn drain(ctx: &Context<'_>, input: &mut dyn Operator) -> Result<Option<(Vec<Batch>, Reservation)>, Failure> {
     let (mut batches, mut memory) = (Vec::new(), Memory::new(ctx));
     while let Some(mut batch) = input.next(None, WANTED.get())? {
         batch.give_back_room();
         memory.must_take(batch.size())?;
         batches.push(batch);
     }
-    Ok(Some(batches))
+    drop(memory);
+    let reservation = ctx.host_memory.keep(batches.iter().map(Batch::size).sum())?;
+    Ok(Some((batches, reservation)))
 }
 
 impl<'a> Gather<'a> {
@@ -185,7 +190,7 @@ impl<'a> Gather<'a> {
             return build_at(node, ctx, Position { gathers: has_team, ..position }).map(Self::serial);
         };
         let position = Position { gathers: false, ..position };
-        let (sieves, tables, ready) = Default::default();
+        let (sieves, tables, ready, reservations) = Default::default();
         let division = Division {
             ctx,
             node,
@@ -196,6 +201,7 @@ impl<'a> Gather<'a> {
             rest: None,
             taken: 0,
             ready,
+            reservations,
             goes_on: true,
             is_read_at_once: false,
             divided: Divided::Keys,
@@ -391,14 +397,16 @@ impl Operator for Gather<'_> {
                 self.leave_to_leader();
                 break;
             }
-            let mut ready = VecDeque::new();
-            let take = |batches| {
+            division.reservations.clear();
+            let (mut ready, mut reservations) = (VecDeque::new(), Vec::new());
+            let take = |(batches, reservation)| {
                 ready.extend(batches);
+                reservations.push(reservation);
                 Ok(true)
             };
             let goes_on = self.round(outer, |mut part| drain(part.ctx, &mut *part.pipeline), take)?;
             if let Some(division) = &mut self.division {
-                (division.ready, division.goes_on) = (ready, goes_on);
+                (division.ready, division.reservations, division.goes_on) = (ready, reservations, goes_on);
             }
         }
         self.input.next(outer, want)

@@ -19,6 +19,7 @@ use super::spill::{File, Reader, Writer, row_from, row_into};
 use super::{Context, Operator, Outer};
 use crate::algebra::{Expr, SortKey};
 use crate::error::{Failure, SqlState};
+use crate::memory::Reservation;
 use crate::types::Value;
 use engine_base::latch::Latch;
 use engine_storage::Lent;
@@ -348,6 +349,7 @@ impl Last {
 /// The rows that workers have found to be among the first of their parts.
 struct Candidates {
     batches: VecDeque<Batch>,
+    reservations: Vec<Reservation>,
     /// Whether workers may take further parts.
     has_parts: bool,
 }
@@ -381,8 +383,10 @@ impl<'a> Sort<'a> {
             drain(ctx, &mut Sort::new(ctx, Gather::serial(pipeline), keys, first, width))
         };
         while candidates.has_parts && candidates.batches.is_empty() {
-            candidates.has_parts = self.input.round(outer, work, |batches| {
+            candidates.reservations.clear();
+            candidates.has_parts = self.input.round(outer, work, |(batches, reservation)| {
                 candidates.batches.extend(batches);
+                candidates.reservations.push(reservation);
                 Ok(true)
             })?;
         }
@@ -404,7 +408,7 @@ impl<'a> Sort<'a> {
         let of_keys = self.keys.iter().map(|key| &key.expr);
         let has_parts =
             self.input.is_parallel() && first <= BATCH && of_keys.chain(self.first).all(|expr| suits_worker(0, expr));
-        let mut candidates = Candidates { batches: VecDeque::new(), has_parts };
+        let mut candidates = Candidates { batches: VecDeque::new(), reservations: Vec::new(), has_parts };
         let mut keys: Vec<_> = self.keys.iter().map(|key| (key, Evaluator::new(&key.expr))).collect();
         let mut order = |rows: &Batch, position: usize, bytes: &mut Vec<u8>| {
             env.ctx.operate(keys.len())?;

@@ -271,14 +271,16 @@ impl Plan {
         if let Body::Call(invocation, _) = &self.body { &invocation.outputs } else { &[] }
     }
 
-    /// For `SELECT $1 || x`, where `$1` is an array: the number of that parameter, and the plan of `SELECT '{}' || x`.
-    pub(crate) fn appended_elements(&self) -> Option<(usize, Self)> {
+    /// For `SELECT $1 || x`, where `$1` is an array: the number of that parameter, and the plan of `SELECT '{}' || x`. Likewise
+    /// for `SELECT x || $1`.
+    pub(crate) fn added_elements(&self) -> Option<(usize, End, Self)> {
         let Body::Query { node: Node::Project { input, exprs }, columns, modifiers } = &self.body else { return None };
         let ([expr @ Expr::Call(..)], Node::Values { rows, .. }) = (&exprs[..], &**input) else { return None };
-        let (number, expr) = without_head(expr).filter(|_| rows.len() == 1)?;
+        let added = [End::Back, End::Front].into_iter().find_map(|end| Some((without_array(expr, end)?, end)));
+        let ((number, expr), end) = added.filter(|_| rows.len() == 1)?;
         let node = Node::Project { input: input.clone(), exprs: vec![expr] };
         let body = Body::Query { node, columns: columns.clone(), modifiers: modifiers.clone() };
-        Some((number, Self { body, ..self.clone() }))
+        Some((number, end, Self { body, ..self.clone() }))
     }
 
     /// The query, if it only reads one row by its primary key.
@@ -313,15 +315,22 @@ impl Plan {
     }
 }
 
-/// Replaces the parameter to which an expression appends by an empty array. Also returns the number of that parameter.
-fn without_head(expr: &Expr) -> Option<(usize, Expr)> {
+/// Where an array grows.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum End {
+    Front,
+    Back,
+}
+
+/// Replaces the parameter to whose `end` an expression adds by an empty array. Also returns the number of that parameter.
+fn without_array(expr: &Expr, end: End) -> Option<(usize, Expr)> {
+    let (adds_one, at) = if end == End::Back { ("array_append", 0) } else { ("array_prepend", 1) };
     match expr {
         Expr::Parameter(number) => Some((*number, Expr::Constant(Value::Array([].into())))),
-        Expr::Call(function @ Function::Scalar(scalar), args)
-            if ["array_append", "array_cat"].contains(&scalar.name()) =>
-        {
-            let (number, head) = without_head(&args[0])?;
-            Some((number, Expr::Call(function.clone(), vec![head, args[1].clone()])))
+        Expr::Call(function @ Function::Scalar(scalar), args) if [adds_one, "array_cat"].contains(&scalar.name()) => {
+            let (mut args, (number, empty)) = (args.clone(), without_array(&args[at], end)?);
+            args[at] = empty;
+            Some((number, Expr::Call(function.clone(), args)))
         }
         _ => None,
     }
