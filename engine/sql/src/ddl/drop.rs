@@ -1,5 +1,8 @@
 //! DROP and TRUNCATE.
 
+use std::collections::BTreeSet;
+
+use super::texts::Bodies;
 use super::{Change, Result};
 use crate::catalog::{Object, Statistics, View, put_table, referrers, remove};
 use crate::error::{Error, SqlState};
@@ -9,6 +12,10 @@ use crate::schema::{Privilege, Table};
 use crate::syntax::ast::{self, ObjectKind};
 use engine_mvcc::Read;
 use engine_mvcc::locks::Mode;
+
+fn is_of_word(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_'
+}
 
 impl Change<'_> {
     pub(super) fn drop(&mut self, drop: &ast::Drop) -> Result<()> {
@@ -152,13 +159,23 @@ impl Change<'_> {
     /// Drops some objects with all that depends on them.
     pub(super) fn drop_all(&mut self, is_meant: &dyn Fn(&QualifiedName, &Object) -> bool) -> Result<()> {
         let mut objects = self.catalog().objects(self.catalog().to_show())?;
+        let has_callable = objects.iter().any(|(name, object)| {
+            matches!(object, Object::Routines(_) | Object::Sequence(_)) && is_meant(name, object)
+        });
+        let words = if has_callable { self.words_of_texts(&objects)? } else { BTreeSet::new() };
         objects.retain(|(name, object)| is_meant(name, object));
         // Each object goes before those that it can use.
         objects.sort_by_key(|(_, object)| {
             (!matches!(object, Object::Table(_) | Object::View(_)), object.id().map(|id| !id))
         });
         for (name, object) in objects {
-            if let Object::Routines(_) = object {
+            // To look for its users would read the whole catalog, for each of these objects.
+            let is_unused = name.name.chars().all(is_of_word) && !words.contains(&name.name.to_lowercase());
+            if is_unused && matches!(object, Object::Routines(_)) {
+                self.overloads(&name)?.iter().try_for_each(|routine| self.erase_routine(&name, routine.id))?;
+            } else if is_unused && matches!(object, Object::Sequence(_)) {
+                self.object(&name)?.map(|_| self.erase(&name)).transpose()?;
+            } else if let Object::Routines(_) = object {
                 self.drop_overloads(&name)?;
             } else if let Some((_, what)) =
                 ObjectKind::ALL.into_iter().find(|(words, _)| words.eq_ignore_ascii_case(object.kind()))
@@ -169,6 +186,21 @@ impl Change<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The words by which these objects can name a routine or a sequence, in lower case.
+    fn words_of_texts(&self, objects: &[(QualifiedName, Object)]) -> Result<BTreeSet<String>> {
+        let mut words = BTreeSet::new();
+        for (name, object) in objects {
+            if let Object::Table(table) = object {
+                words.extend(table.extras.triggers.iter().map(|trigger| trigger.function_name().name.to_lowercase()));
+            }
+            self.for_each_text(name, &mut object.clone(), Bodies::PerhapsBound, &mut |text, _| {
+                words.extend(text.split(|letter| !is_of_word(letter)).map(str::to_lowercase));
+                Ok(())
+            })?;
+        }
+        Ok(words)
     }
 
     pub(super) fn drop_view(&mut self, name: &ast::Name, if_exists: bool, cascade: bool) -> Result<()> {

@@ -61,7 +61,7 @@ impl Change<'_> {
         Ok(Output::Define { tag: format!("{verb} {noun}") })
     }
 
-    fn overloads(&self, name: &QualifiedName) -> Result<Vec<Routine>> {
+    pub(super) fn overloads(&self, name: &QualifiedName) -> Result<Vec<Routine>> {
         self.bind(|binder| binder.routines(name))
     }
 
@@ -265,9 +265,14 @@ impl Change<'_> {
         let calls = |change: &Self, text: &str, kind: Text<'_>, dialect| change.calls(text, kind, dialect, routine);
         let fired = (routine.returns == Some(Declared::Trigger)).then_some(name);
         let views = self.release_all(&calls, fired, cascade, &is_in_use)?;
-        self.change_properties(routine.id, |properties| *properties = Properties::default())?;
-        self.put_routine(name, routine.id, None)?;
+        self.erase_routine(name, routine.id)?;
         views.iter().try_for_each(|view| if cascade { self.drop_with_dependents(view) } else { is_in_use(view) })
+    }
+
+    /// Removes an overload that nothing uses.
+    pub(super) fn erase_routine(&mut self, name: &QualifiedName, id: u32) -> Result<()> {
+        self.change_properties(id, |properties| *properties = Properties::default())?;
+        self.put_routine(name, id, None)
     }
 
     /// Drops what draws from a sequence within an expression or a query; without `cascade`, fails if there is any.

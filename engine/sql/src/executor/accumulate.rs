@@ -313,9 +313,7 @@ impl Accumulator {
             (Self::Best(best), value) => {
                 let wanted = if function == AggregateFunction::Min { Ordering::Less } else { Ordering::Greater };
                 if matches!(best, Value::Null) || value.sort_order(best) == wanted {
-                    if let size @ 1.. = value.heap_size() {
-                        memory.must_take(size)?;
-                    }
+                    memory.exchange(best.heap_size(), value.heap_size())?;
                     *best = value.clone();
                 }
             }

@@ -420,6 +420,20 @@ impl<'a> Memory<'a> {
         if self.take_within(bytes, limit) || is_guaranteed { Ok(()) } else { Err(self.ctx.out_of_memory()) }
     }
 
+    /// Replaces a value that cannot spill by one of another size. While there is room, that leaves less for further such values.
+    #[inline]
+    pub fn exchange(&mut self, old: usize, new: usize) -> Result<(), Failure> {
+        if new >= old {
+            return if new == old || self.try_take(new - old) { Ok(()) } else { self.must_take(new - old) };
+        }
+        let freed = (old - new).min(self.taken);
+        let unpinned = freed.min(self.pinned);
+        self.ctx.memory.update(|memory| memory - freed);
+        self.ctx.pinned_memory.update(|pinned| pinned - unpinned);
+        (self.taken, self.pinned) = (self.taken - freed, self.pinned - unpinned);
+        Ok(self.reservation.resize(self.reservation.bytes().saturating_sub(freed))?)
+    }
+
     /// Reserves a little bookkeeping per spilled row. Fails only if the bookkeeping alone exceeds the limit, because
     /// spilling would not reduce it.
     pub fn count(&mut self, bytes: usize) -> Result<(), Failure> {

@@ -320,7 +320,7 @@ fn build_at<'a>(node: &'a Node, ctx: &'a Context<'a>, position: Position<'a>) ->
             Box::new(row::Gate::new(ctx, below(input)?, predicate))
         }
         Node::Filter { input, predicate } => {
-            let input = probe::of_known_rows(ctx, input, predicate).map_or_else(|| below(input), Ok)?;
+            let input = probe::of_input(ctx, input, predicate, &|| below(input))?;
             Box::new(row::Filter::new(ctx, input, predicate))
         }
         Node::Project { input, exprs }

@@ -3,7 +3,7 @@
 //! `EXISTS (SELECT … FROM u WHERE u.b = t.id)` scans `u` for each row of `t`, unless the optimizer can make a join of it. Under an OR,
 //! or with a condition that can fail, it cannot. So the executor keeps the rows of `u`, hashed by `b`, and each run takes only those with
 //! its value. They come in the order of the scan, and the whole filter is still tested on them. So a run has the same rows as a
-//! scan, and no further errors.
+//! scan, and no further errors. The same goes for any other input that is alike in all runs, such as a query in FROM.
 //!
 //! Nobody knows in advance how often a subquery runs, or how soon a run finds its row. So a try to make the table reads no more
 //! rows than the runs have cost so far, and the next try waits until that cost has quadrupled. The rows of a system table are in
@@ -87,21 +87,24 @@ enum Found {
     All(usize),
 }
 
-/// Takes the place of a filter's input, if that has known rows and the condition has keys.
-#[inline(never)]
-pub(super) fn of_known_rows<'a>(ctx: &'a Context<'a>, input: &'a Node, condition: &'a Expr) -> Option<Boxed<'a>> {
-    let Node::Rows { rows, width } = input else { return None };
-    let keys = Some(keys(condition)).filter(|keys| !keys.is_empty())?;
+fn of_known_rows<'a>(
+    ctx: &'a Context<'a>,
+    input: &Node,
+    (rows, width): (&[Vec<Value>], usize),
+    keys: Keys<'a>,
+) -> Boxed<'a> {
     let hash = || {
-        let mut batch = Batch::with_capacity(*width, rows.len());
-        rows.iter().for_each(|row| batch.push(row));
+        let mut batch = Batch::with_capacity(width, rows.len());
+        for row in rows {
+            batch.push(row);
+        }
         Repeated::Hashed(Rc::new(Hashed::new(batch, &keys)))
     };
     let mut repeated = ctx.repeated.borrow_mut();
     let Repeated::Hashed(table) = repeated.entry(std::ptr::from_ref(input).addr()).or_insert_with(hash) else {
         unreachable!("known rows are hashed at once")
     };
-    Some(Box::new(Probe { ctx, table: Rc::clone(table), keys, found: None }))
+    Box::new(Probe { ctx, table: Rc::clone(table), keys, found: None })
 }
 
 /// Takes the place of a scan that has run often enough. The caller asks before each run.
@@ -110,7 +113,53 @@ pub(super) fn of_scan<'a>(ctx: &'a Context<'a>, scan: &'a algebra::Scan) -> Resu
     let Some((filter, keys)) = keys_of_scan(scan).filter(|_| ctx.plain.is_none()) else {
         return Ok(None);
     };
-    let address = std::ptr::from_ref(scan).addr();
+    let hash = |keys: &Keys<'_>, most| {
+        let unfiltered = algebra::Scan { filter: None, ..scan.clone() };
+        hash_rows(ctx, &mut Scan::new(ctx, &unfiltered)?, scan.columns.len(), keys, most)
+    };
+    let probe = of_repeated(ctx, std::ptr::from_ref(scan).addr(), keys, hash)?;
+    Ok(probe.map(|probe| -> Boxed<'a> { Box::new(Filter::new(ctx, probe, filter)) }))
+}
+
+/// Takes the place of a filter's input that has run often enough, if the condition has keys. `open` begins a run of that input.
+#[inline(never)]
+pub(super) fn of_input<'a>(
+    ctx: &'a Context<'a>,
+    input: &'a Node,
+    condition: &'a Expr,
+    open: &dyn Fn() -> Result<Boxed<'a>, Failure>,
+) -> Result<Boxed<'a>, Failure> {
+    let keys = keys(condition);
+    if let (Node::Rows { rows, width }, false) = (input, keys.is_empty()) {
+        return Ok(of_known_rows(ctx, input, (rows, *width), keys));
+    }
+    if keys.is_empty() || ctx.plain.is_some() || condition.has_effects() || !is_alike_in_all_runs(input) {
+        return open();
+    }
+    let hash = |keys: &Keys<'_>, most| match hash_rows(ctx, &mut *open()?, input.width(), keys, most) {
+        // No run may ever get as far as that row.
+        Err(failure) if is_of_values(&failure) => Ok(Some(Repeated::TooLarge)),
+        hashed => hashed,
+    };
+    of_repeated(ctx, std::ptr::from_ref(input).addr(), keys, hash)?.map_or_else(open, Ok)
+}
+
+fn is_alike_in_all_runs(input: &Node) -> bool {
+    let mut varies = input.has_effects();
+    input.walk(0, &mut |_, expr| {
+        varies |= matches!(expr, Expr::Outer { .. } | Expr::Subquery(_)) || expr.calls_routine();
+    });
+    input.for_each_node(&mut |node| varies |= matches!(node, Node::Common { .. } | Node::Lock { .. }));
+    !varies
+}
+
+/// Counts a run, and lets `hash` try to read at most so many rows when that is due.
+fn of_repeated<'a>(
+    ctx: &'a Context<'a>,
+    address: usize,
+    keys: Keys<'a>,
+    hash: impl FnOnce(&Keys<'_>, u64) -> Result<Option<Repeated>, Failure>,
+) -> Result<Option<Boxed<'a>>, Failure> {
     let first = Repeated::Scanned { runs: 0, first_step: ctx.steps(), next_try: FIRST_TRY.get() as u64 };
     let mut state = ctx.repeated.borrow_mut().remove(&address).unwrap_or(first);
     if let Repeated::Scanned { runs, first_step, next_try } = &mut state {
@@ -119,20 +168,23 @@ pub(super) fn of_scan<'a>(ctx: &'a Context<'a>, scan: &'a algebra::Scan) -> Resu
         *runs += 1;
         if spent >= *next_try {
             *next_try = spent * 4;
-            state = hash_scan(ctx, scan, &keys, most)?.unwrap_or(state);
+            state = hash(&keys, most)?.unwrap_or(state);
         }
     }
     let table = if let Repeated::Hashed(table) = &state { Some(Rc::clone(table)) } else { None };
     ctx.repeated.borrow_mut().insert(address, state);
-    Ok(table.map(|table| -> Boxed<'a> {
-        Box::new(Filter::new(ctx, Box::new(Probe { ctx, table, keys, found: None }), filter))
-    }))
+    Ok(table.map(|table| -> Boxed<'a> { Box::new(Probe { ctx, table, keys, found: None }) }))
 }
 
-/// Reads the ranges of a scan without its filter. `None` if they have more than `most` rows.
-fn hash_scan(ctx: &Context<'_>, scan: &algebra::Scan, keys: &Keys<'_>, most: u64) -> Result<Option<Repeated>, Failure> {
-    let unfiltered = algebra::Scan { filter: None, ..scan.clone() };
-    let (mut input, mut rows) = (Scan::new(ctx, &unfiltered)?, Batch::new(scan.columns.len()));
+/// `None` if the input has more than `most` rows.
+fn hash_rows(
+    ctx: &Context<'_>,
+    input: &mut dyn Operator,
+    width: usize,
+    keys: &Keys<'_>,
+    most: u64,
+) -> Result<Option<Repeated>, Failure> {
+    let mut rows = Batch::new(width);
     // Other operators may need the memory more.
     let (room, mut memory, mut size) = (ctx.free_memory() / 2, Memory::new(ctx), 0);
     while let Some(batch) = input.next(None, WANTED.get())? {

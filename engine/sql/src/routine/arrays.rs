@@ -1,4 +1,4 @@
-//! Changes an array variable in place: `a[i] := x`, `a := a || x` and `a := array_append(a, x)`.
+//! Changes an array variable in place: `a[i] := x`, `a := a || x`, `a := x || a`, and the functions behind `||`.
 //!
 //! A plain assignment copies and converts the whole array, so a loop of them would take quadratic time. Here only the new
 //! elements are converted. A field of a row takes the plain way, and so does a domain, whose checks need the whole array.
@@ -8,6 +8,7 @@ use super::frame::Frame;
 use crate::error::Error;
 use crate::functions::check_length;
 use crate::functions::routine::Place;
+use crate::plan::End;
 use crate::schema::Type;
 use crate::syntax::ast::program::{Sql, Target};
 use crate::types::{DataType, Value};
@@ -18,13 +19,19 @@ const MAX_GAP: usize = 1 << 16;
 impl Frame<'_> {
     pub fn assign_expression(&mut self, target: &Target, sql: &Sql) -> Result<()> {
         let planned = self.planned(sql)?;
-        if let Some((head, tail)) = planned.as_ref().and_then(|planned| planned.tail.as_ref())
-            && *head == self.place(target)?
-            && self.changes_in_place(*head)
+        if let Some((array, end, new)) = planned.as_ref().and_then(|planned| planned.addition.as_ref())
+            && *array == self.place(target)?
+            && self.changes_in_place(*array)
         {
-            let tail = self.run_plan(tail)?.only_value(sql)?;
-            check_length(self.variables[head.slot].value.heap_size() + tail.heap_size())?;
-            return self.set_elements(*head, self.variables[head.slot].value.parts().len(), tail);
+            let new = self.run_plan(new)?.only_value(sql)?;
+            let old = &self.variables[array.slot].value;
+            check_length(old.heap_size() + new.heap_size())?;
+            let (length, added) = (old.parts().len(), new.parts().len());
+            self.set_elements(*array, length, new)?;
+            if let (End::Front, Value::Array(array)) = (end, &mut self.variables[array.slot].value) {
+                array.rotate_right(added);
+            }
+            return Ok(());
         }
         let value = planned.map(|planned| self.run_plan(&planned)).transpose()?.unwrap_or_default().only_value(sql)?;
         self.assign(target, value)

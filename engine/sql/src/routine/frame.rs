@@ -11,9 +11,11 @@ use crate::binder::{Binder, Locals};
 use crate::catalog::{Caller, Catalog};
 use crate::error::{Error, SqlState, fail};
 use crate::executor::output::Output;
-use crate::functions::environment::Environment;
+use crate::functions::environment::{Environment, Spill};
 use crate::functions::routine::{Called, Site, Trace};
 use crate::functions::routine::{Place, Run, Stack, Variable};
+use crate::memory::size_of_tree;
+use crate::plan::End;
 use crate::plan::Plan;
 use crate::schema::{Row, Shape, Type};
 use crate::settings::Variables;
@@ -42,8 +44,8 @@ pub(super) struct Planned {
     /// The parameters of the plan, each with the type of its whole variable.
     places: Vec<(Place, Type)>,
     pub shape: Option<Arc<Shape>>,
-    /// For an expression that appends to a variable: that variable, and the plan for the new elements alone.
-    pub tail: Option<(Place, Box<Self>)>,
+    /// For an expression that adds to an array variable: that variable, its end, and the plan for the new elements alone.
+    pub addition: Option<(Place, End, Box<Self>)>,
 }
 
 /// The result of a statement.
@@ -204,6 +206,8 @@ impl<'a> Frame<'a> {
             return fail(SqlState::NULL_NOT_ALLOWED, "the text of EXECUTE is NULL");
         };
         self.count_parsing(&text)?;
+        let mut tree = self.environment().spill.map(Spill::memory).unwrap_or_default().reservation();
+        tree.add(size_of_tree(&text))?;
         let statements = parse_all_in_routine(&text, self.called.edition())?;
         let mut using = Stack::of_parameters(values.map(|(value, datatype)| Variable::new("", datatype, value)));
         using.tables.clone_from(&self.variables.tables);
@@ -247,10 +251,14 @@ impl<'a> Frame<'a> {
         let typed = |place: Place| (place, self.variables[place.slot].datatype.clone());
         let places: Vec<_> = locals.into_places().into_iter().map(typed).collect();
         let shape = plan.columns().map(|columns| Shape::of_result(columns, plan.modifiers()));
-        let tail = plan.appended_elements().map(|(head, plan)| {
-            (places[head].0, Box::new(Planned { plan, places: places.clone(), shape: shape.clone(), tail: None }))
+        let addition = plan.added_elements().map(|(array, end, plan)| {
+            (
+                places[array].0,
+                end,
+                Box::new(Planned { plan, places: places.clone(), shape: shape.clone(), addition: None }),
+            )
         });
-        Ok(Some(Arc::new(Planned { plan, places, shape, tail })))
+        Ok(Some(Arc::new(Planned { plan, places, shape, addition })))
     }
 
     /// What follows an explicit lock must see all that its last holder has committed, also in rows that are not locked.

@@ -39,6 +39,11 @@ impl Array {
         *bytes = *bytes + added * size(&Value::Null) + size(&value) - size(&values[position]);
         values[position] = value;
     }
+
+    /// Moves so many elements from the end to the front.
+    pub(crate) fn rotate_right(&mut self, count: usize) {
+        Arc::make_mut(&mut self.0).values.rotate_right(count);
+    }
 }
 
 impl Deref for Array {

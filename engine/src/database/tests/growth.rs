@@ -44,8 +44,14 @@ fn skip_locked_passes_the_locked_rows_in_any_order() {
 
 #[test]
 fn a_loop_fills_an_array_in_linear_time() {
-    let steps =
-        ["a := array_append(a, i)", "a := a || i", "a := a || ARRAY[i]", "a[i] := i", "a := a || cardinality(a) + 1"];
+    let steps = [
+        "a := array_append(a, i)",
+        "a := a || i",
+        "a := a || ARRAY[i]",
+        "a[i] := i",
+        "a := i || a",
+        "a := a || cardinality(a) + 1",
+    ];
     for (datatype, step) in ["int", "bigint", "numeric(9)"].into_iter().flat_map(|it| steps.map(|step| (it, step))) {
         let mut session = Database::in_memory().session();
         let body =
@@ -61,12 +67,44 @@ fn a_change_of_an_array_leaves_its_copies_alone() {
     let mut session = Database::in_memory().session();
     let body = "DECLARE a varchar(2)[] := ARRAY['a']; b text[] := a; c a%TYPE;
         BEGIN
-            a := a || 'b'::text; c := a; a[4] := 'd'; a[1] := NULL; c := c || c;
+            a := a || 'b'::text; c := a; a[4] := 'd'; a[1] := NULL; c := c || c; c := ARRAY['y', 'z']::varchar[] || c; c := 'x'::varchar || c;
             BEGIN a := a || ARRAY['e', 'long']; EXCEPTION WHEN string_data_right_truncation THEN END;
             RETURN concat(a, b, c);
         END";
     session.execute(&format!("CREATE FUNCTION f() RETURNS text LANGUAGE plpgsql AS $${body}$$")).unwrap();
-    assert_eq!(value(&mut session, "SELECT f()"), "{NULL,b,NULL,d}{a}{a,b,a,b}");
+    assert_eq!(value(&mut session, "SELECT f()"), "{NULL,b,NULL,d}{a}{x,y,z,a,b,a,b}");
+}
+
+#[test]
+fn a_schema_drops_its_routines_and_sequences_in_linear_time() {
+    let times = ratio([10, 80], |count| {
+        let mut session = Database::in_memory().session();
+        session.execute("CREATE SCHEMA s; CREATE FUNCTION s.one() RETURNS int RETURN 1").unwrap();
+        for number in 0..count {
+            session.execute(&format!("CREATE FUNCTION s.f{number}() RETURNS int RETURN s.one()")).unwrap();
+            session.execute(&format!("CREATE SEQUENCE s.s{number}")).unwrap();
+        }
+        measure(|| drop(session.execute("DROP SCHEMA s CASCADE").unwrap())).bytes_total
+    });
+    assert!(times < 12, "{times} times the work for 8 times the objects");
+}
+
+#[test]
+fn a_correlated_subquery_hashes_any_input_that_stays_the_same() {
+    let times = ratio([100, 800], |rows| {
+        let series = format!("generate_series(1, {rows})");
+        let sql = format!("SELECT count(*) FROM {series} t WHERE NOT EXISTS (SELECT FROM {series} u WHERE u = t + 1)");
+        cost(&mut Database::in_memory().session(), &sql, 1)
+    });
+    assert!(times < 12, "{times} times the work for 8 times the rows");
+}
+
+#[test]
+fn a_maximum_keeps_only_its_present_text() {
+    let mut session = Database::in_memory().session();
+    session.execute("SET work_mem = '1MB'").unwrap();
+    let rising = "SELECT length(max(g::text || repeat('x', 9000 - g % 2 * 8000))) FROM generate_series(100, 999) g";
+    assert_eq!(value(&mut session, rising), "1003");
 }
 
 #[test]
