@@ -18,8 +18,9 @@ use commands::Progress;
 use tokio_postgres::Client;
 
 use crate::answer::{Answer, Difference, Mode, Table, ask, compare};
-use crate::grammar::{Fragment, Generator, Grammar, TEMPLATES, statements};
 use crate::run::Runner;
+use crate::templates::TEMPLATES;
+use sql_programs::grammar::{Fragment, Generator, Grammar, statements};
 
 const SCHEMAS: [&str; 2] = ["dp_small", "dp_large"];
 

@@ -4,10 +4,10 @@
 
 mod answer;
 mod cliffs;
-mod grammar;
 mod programs;
 mod report;
 mod run;
+mod templates;
 
 use std::io::Write;
 use std::ops::Range;
@@ -15,16 +15,19 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
-use clap::Parser;
+use clap::{ArgGroup, Parser};
 use commands::Progress;
+use nix::unistd::Pid;
+use sql_programs::grammar::{Generator, Grammar};
 
-use grammar::{Generator, Grammar, TEMPLATES};
 use report::Report;
 use run::{QUERIES_PER_ROUND, Runner, connect};
+use templates::TEMPLATES;
 
 /// Sends the same random SQL to Orrery and PostgreSQL 15, and compares the answers.
 #[derive(Parser)]
 #[command(
+    group = ArgGroup::new("whole").conflicts_with_all(["queries", "round", "cliffs"]),
     after_help = "It needs superusers. In both databases, it creates six extensions, and drops and creates objects and roles whose \
     names begin with dp.\n\n\
     Exit codes: 0 no mismatch, 1 a mismatch, 2 bad usage or no answer, 5 too few queries succeeded."
@@ -53,13 +56,19 @@ struct Arguments {
     #[arg(long, value_name = "FILE", num_args = 1.., requires = "cliffs", conflicts_with_all = ["queries", "seed"])]
     logs: Vec<PathBuf>,
     /// Compares whole programs of up to three sessions instead: this number of them, or a range of their numbers such as 70..71.
-    #[arg(long, value_name = "COUNT", value_parser = numbers, conflicts_with_all = ["queries", "round", "cliffs"])]
+    #[arg(long, value_name = "COUNT", value_parser = numbers, group = "whole")]
     programs: Option<Range<u64>>,
     /// Checks instead, with this number or range of programs, that a role learns nothing of what is hidden from it.
-    #[arg(long, value_name = "COUNT", value_parser = numbers, conflicts_with_all = ["queries", "round", "cliffs", "programs"])]
+    #[arg(long, value_name = "COUNT", value_parser = numbers, group = "whole")]
     secrets: Option<Range<u64>>,
+    /// Plays this number or range of programs at several sizes instead, and compares their answers and the growth of their work.
+    #[arg(long, value_name = "COUNT", value_parser = numbers, group = "whole", requires = "orrery_pid")]
+    sizes: Option<Range<u64>>,
+    /// The process of Orrery's server, whose CPU time --sizes reads.
+    #[arg(long, value_name = "PID", requires = "sizes")]
+    orrery_pid: Option<i32>,
     /// Plays this script of a program instead, and prints the answers to each step.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["queries", "seed", "round", "cliffs", "programs", "secrets", "json"])]
+    #[arg(long, value_name = "FILE", group = "whole", conflicts_with_all = ["seed", "json"])]
     script: Option<PathBuf>,
     /// Prints the report as JSON.
     #[arg(long)]
@@ -94,6 +103,10 @@ async fn execute(arguments: &Arguments) -> Result<u8> {
             arguments.json,
         )
         .await;
+    }
+    if let Some((numbers, pid)) = arguments.sizes.clone().zip(arguments.orrery_pid) {
+        let pair = programs::Pair::connect(&arguments.orrery, &arguments.postgres).await?;
+        return programs::growth::search(pair, Pid::from_raw(pid), arguments.seed, numbers, arguments.json).await;
     }
     if let Some(numbers) = arguments.programs.clone() {
         return programs::search(&arguments.orrery, &arguments.postgres, arguments.seed, numbers, arguments.json).await;

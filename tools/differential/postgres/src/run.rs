@@ -12,8 +12,8 @@ use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
 
 use crate::answer::{Answer, Difference, Mode, ask, compare};
-use crate::grammar::{Fragment, Generator, Statement, statements};
 use crate::report::Report;
+use sql_programs::grammar::{Fragment, Generator, Statement, statements};
 
 const BATCHES: u64 = 10;
 const BATCH: u64 = 50;

@@ -1,10 +1,7 @@
 //! A difference with its circumstances, and the questions that [rules](super::rules) ask about it.
 
-use super::difference::Kind;
 use super::pair::Played;
-use super::script::SESSIONS;
-use super::server::Answer;
-use super::wire::Reply;
+use sql_programs::{Answer, Kind, Reply, SESSIONS};
 
 pub struct Case<'a> {
     /// The program so far. The difference came with the last step.
@@ -90,10 +87,10 @@ impl Case<'_> {
         before.is_some_and(|before| self.others().any(|session| before.sides[1][session] == Answer::Waits))
     }
 
-    /// Whether a step has one of the `later` words, after the last one that has one of the `earlier` ones.
-    pub fn has_between(&self, earlier: &str, later: &str) -> bool {
-        let start = self.steps.iter().rposition(|played| has(&played.step.text, earlier));
-        start.is_some_and(|start| self.steps[start..].iter().any(|played| has(&played.step.text, later)))
+    /// Whether steps have one of the words of each stage, one after the other.
+    pub fn has_in_order(&self, stages: &[&str]) -> bool {
+        let mut steps = self.steps.iter();
+        stages.iter().all(|words| steps.any(|played| has(&played.step.text, words)))
     }
 
     pub fn program_has(&self, words: &str) -> bool {

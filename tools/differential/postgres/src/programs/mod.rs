@@ -1,22 +1,17 @@
-//! Lets PostgreSQL judge whole programs.
+//! Lets PostgreSQL judge the [programs](sql_programs) of one to three sessions.
 //!
-//! A program has up to three sessions. It defines code in views, triggers, policies and the like, changes what that code refers to, and
-//! runs statements as several roles. `programs.txt` draws it by combination, and lists no cases.
-//!
-//! Both [servers](server) get each step in turn. The first step that they answer differently ends the program. Either one of the
-//! [`rules`] explains the difference, or it is a mismatch, which is [shrunk](shrink) to a [`script`]. [`secrets`] plays other
-//! programs with the same means.
+//! Both servers get each step in turn. The first step that they answer differently ends the program. Either one of the [`rules`] explains
+//! the difference, or it is a mismatch, which is [shrunk](shrink) to a script. [`secrets`] and [`growth`] play other programs with the
+//! same means.
 
 mod case;
-mod difference;
+pub mod growth;
+mod host;
 mod pair;
 mod rules;
-mod script;
 pub mod secrets;
-mod server;
 mod shrink;
 mod summary;
-mod wire;
 
 use std::io::Write;
 use std::ops::Range;
@@ -25,18 +20,11 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use commands::Progress;
 
-use crate::grammar::{Generator, Grammar, Statement, statements};
-use pair::{End, Pair};
-use script::{Program, letter};
+use pair::End;
+pub use pair::Pair;
+use sql_programs::grammar::{Grammar, Statement};
+use sql_programs::{Program, TEMPLATES, letter};
 use summary::Summary;
-
-const TEMPLATES: &str = include_str!("programs.txt");
-
-fn draw(grammar: &Grammar, seed: u64, number: u64) -> (Program, Statement<'_>) {
-    let drawn = Generator::new(grammar, seed, number).with_habits().statement("program");
-    let program = Program::of_statements(statements(&drawn.whole.sql).iter().map(String::as_str));
-    (program.expect("the templates have only valid steps"), drawn)
-}
 
 /// Plays the programs with these numbers, prints a summary, and returns the exit code.
 pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>, json: bool) -> Result<u8> {
@@ -45,7 +33,7 @@ pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>
     let progress = Progress::new(numbers.end - numbers.start, "programs", None);
     let play_all = async {
         for number in numbers {
-            let (program, drawn) = draw(&grammar, seed, number);
+            let (program, drawn) = Program::draw(&grammar, seed, number);
             judge(&mut pair, &mut summary, number, &program, &drawn)
                 .await
                 .with_context(|| format!("--programs {number}..{}", number + 1))?;
@@ -107,27 +95,4 @@ pub async fn play_script(orrery: &str, postgres: &str, path: &Path) -> Result<u8
         End::Complete => writeln!(out, "no mismatch")?,
     }
     Ok(u8::from(matches!(run.end, End::Mismatch(_))))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn programs_use_each_rule_and_leave_no_hole() {
-        for templates in [TEMPLATES, secrets::TEMPLATES] {
-            let grammar = Grammar::load(templates);
-            let mut unused: BTreeSet<_> = grammar.rules().collect();
-            for number in 0..300 {
-                let (program, drawn) = draw(&grammar, 0, number);
-                let script = program.to_string();
-                assert!(!script.contains(['@', '{']) && !script.contains("%TABLE"), "{script}");
-                assert_eq!(Program::parse(&script).unwrap(), program);
-                unused.retain(|rule| drawn.expansions.iter().all(|expansion| expansion.rule != *rule));
-            }
-            assert_eq!(unused, BTreeSet::new());
-        }
-    }
 }

@@ -3,11 +3,9 @@
 use anyhow::{Context, Result};
 
 use super::case::Case;
-use super::difference::{Kind, differences};
+use super::host::{Server, connect_both};
 use super::rules::{self, Rule, Then};
-use super::script::{Program, SESSIONS, Step};
-use super::server::{Answer, Answers, Server};
-use super::wire::Reply;
+use sql_programs::{Answer, Answers, Error, Kind, Program, Reply, SESSIONS, Step, differences};
 
 pub struct Pair {
     orrery: Server,
@@ -64,32 +62,49 @@ pub struct Run {
     pub end: End,
 }
 
-async fn both<T>(orrery: impl Future<Output = Result<T>>, postgres: impl Future<Output = Result<T>>) -> Result<[T; 2]> {
+async fn both<T>(
+    orrery: impl Future<Output = Result<T, Error>>,
+    postgres: impl Future<Output = Result<T, Error>>,
+) -> Result<[T; 2]> {
     let (orrery, postgres) = tokio::join!(orrery, postgres);
     Ok([orrery.context("Orrery")?, postgres.context("PostgreSQL")?])
 }
 
 impl Pair {
     pub async fn connect(orrery: &str, postgres: &str) -> Result<Self> {
-        Server::connect_both(orrery, postgres).await.map(|[orrery, postgres]| Self { orrery, postgres })
+        connect_both(orrery, postgres).await.map(|[orrery, postgres]| Self { orrery, postgres })
     }
 
     pub async fn clean(&mut self) -> Result<()> {
         both(self.orrery.clean(), self.postgres.clean()).await.map(drop)
     }
 
+    /// The processes of PostgreSQL's sessions.
+    pub fn backends(&self) -> impl Iterator<Item = &str> {
+        (0..SESSIONS).map(|session| self.postgres.pid(session))
+    }
+
     pub async fn play(&mut self, program: &Program) -> Result<Run> {
-        both(self.orrery.reset(), self.postgres.reset()).await?;
-        let mut run = Run { steps: Vec::new(), rules: Vec::new(), end: End::Complete };
+        let mut run = self.begin().await?;
         for step in &program.0 {
+            self.go_on(&mut run, step).await?;
+        }
+        Ok(run)
+    }
+
+    pub async fn begin(&mut self) -> Result<Run> {
+        both(self.orrery.reset(), self.postgres.reset()).await?;
+        Ok(Run { steps: Vec::new(), rules: Vec::new(), end: End::Complete })
+    }
+
+    /// Plays a step, unless the run has ended. Returns whether the run still goes on.
+    pub async fn go_on(&mut self, run: &mut Run, step: &Step) -> Result<bool> {
+        if matches!(run.end, End::Complete) {
             let sides = both(self.orrery.play(step), self.postgres.play(step)).await.context(step.text.clone())?;
             run.steps.push(Played { step: step.clone(), sides });
             run.end = self.judge_last(&run.steps, &mut run.rules).await?;
-            if !matches!(run.end, End::Complete) {
-                break;
-            }
         }
-        Ok(run)
+        Ok(matches!(run.end, End::Complete))
     }
 
     /// A difference of one session can cause those of the others. So a rule that ends the program also covers them.
@@ -99,8 +114,7 @@ impl Pair {
         for (session, answers) in played.answers() {
             let of_leftovers = leftovers_differ.then_some(Kind::Leftovers);
             for kind in differences(answers).into_iter().chain(of_leftovers) {
-                let lock =
-                    if kind == Kind::OnlyOrreryWaits { self.awaited_lock(session).await? } else { String::new() };
+                let lock = if kind == Kind::NeedlessWait { self.awaited_lock(session).await? } else { String::new() };
                 let rule = match rules::find(&Case { steps, session, kind: &kind, answers, lock: &lock }) {
                     Some(Rule { then: Then::MustNotCommit, .. }) if self.commits(session, answers).await? => None,
                     rule => rule,
@@ -154,6 +168,6 @@ impl Pair {
 
     async fn awaited_lock(&mut self, session: usize) -> Result<String> {
         let sql = format!("SELECT mode, target FROM pg_locks WHERE NOT granted AND pid = {}", self.orrery.pid(session));
-        self.orrery.observe(&sql).await
+        Ok(self.orrery.observe(&sql).await?)
     }
 }

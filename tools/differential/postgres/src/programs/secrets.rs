@@ -13,11 +13,11 @@ use anyhow::{Context, Result};
 use commands::Progress;
 use serde_json::json;
 
-use super::script::{Action, Program, Step};
-use super::server::{Answer, Server};
-use crate::grammar::Grammar;
+use super::host::{Server, connect_both};
+use sql_programs::grammar::Grammar;
+use sql_programs::{Action, Answer, Program, Step};
 
-pub(super) const TEMPLATES: &str = include_str!("secrets.txt");
+const TEMPLATES: &str = include_str!("secrets.txt");
 
 /// The values for `~1` and `~2`. The conditions of the guest tell them apart by equality, by size and by their order.
 const VARIANTS: [[&str; 2]; 2] = [["111", "120"], ["300", "240"]];
@@ -105,12 +105,12 @@ async fn judge([orrery, postgres]: &mut [Server; 2], program: &Program) -> Resul
 
 /// Plays the programs with these numbers, prints a summary, and returns the exit code.
 pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>, json: bool) -> Result<u8> {
-    let (mut servers, grammar) = (Server::connect_both(orrery, postgres).await?, Grammar::load(TEMPLATES));
+    let (mut servers, grammar) = (connect_both(orrery, postgres).await?, Grammar::load(TEMPLATES));
     let programs = numbers.end - numbers.start;
     let progress = Progress::new(programs, "programs", None);
     let (mut open, mut not_hidden, mut kept, mut answered, mut leaks, mut examples) = (0, 0, 0, 0, 0, Vec::new());
     for number in numbers {
-        let (mut program, _) = super::draw(&grammar, seed, number);
+        let (mut program, _) = Program::draw(&grammar, seed, number);
         match judge(&mut servers, &program).await.with_context(|| format!("--secrets {number}..{}", number + 1))? {
             Verdict::Open => open += 1,
             Verdict::NotHidden => not_hidden += 1,
@@ -160,4 +160,23 @@ pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>
         0 => 5,
         _ => 1,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn programs_use_each_rule_and_leave_no_hole() {
+        let grammar = Grammar::load(TEMPLATES);
+        let mut unused: BTreeSet<_> = grammar.rules().collect();
+        for number in 0..300 {
+            let (program, drawn) = Program::draw(&grammar, 0, number);
+            assert!(!program.to_string().contains(['@', '{']), "{program}");
+            unused.retain(|rule| drawn.expansions.iter().all(|expansion| expansion.rule != *rule));
+        }
+        assert_eq!(unused, BTreeSet::new());
+    }
 }

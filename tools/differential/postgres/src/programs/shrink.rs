@@ -4,10 +4,9 @@
 
 use anyhow::Result;
 
-use super::difference::Kind;
 use super::pair::{End, Mismatch, Pair};
-use super::script::{Program, SESSIONS};
-use crate::grammar::Expansion;
+use sql_programs::grammar::Expansion;
+use sql_programs::{Kind, Program, SESSIONS};
 
 struct Shrinker<'a> {
     pair: &'a mut Pair,

@@ -5,12 +5,10 @@ use std::fmt;
 
 use serde_json::{Value, json};
 
-use super::difference::Kind;
 use super::pair::{End, Mismatch, Run};
 use super::rules;
-use super::script::{Program, letter};
-use super::server::{Answer, PRELUDE};
-use crate::grammar::{Expansion, Grammar, statements};
+use sql_programs::grammar::{Expansion, Grammar, statements};
+use sql_programs::{Answer, Kind, PRELUDE, Program, letter};
 
 /// The rules of `programs.txt` with these prefixes are features.
 const DIMENSIONS: [&str; 4] = ["place_", "effect_", "change_", "actor_"];
@@ -85,8 +83,7 @@ impl Summary {
     }
 
     pub fn is_new(&self, mismatch: &Mismatch) -> bool {
-        self.times(mismatch)
-            <= if matches!(mismatch.kind, Kind::Errors(_) | Kind::OnlyOrreryWaits) { 1 } else { EXAMPLES }
+        self.times(mismatch) <= if matches!(mismatch.kind, Kind::Errors(_) | Kind::NeedlessWait) { 1 } else { EXAMPLES }
     }
 
     pub fn keep(&mut self, number: u64, program: Program, mismatch: Mismatch) {

@@ -1,7 +1,7 @@
 //! Rules for transactions that overlap: who waits, and who is aborted.
 
-use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, Rule, SCHEMA_CHANGE, Then, WRITE, ends};
-use crate::programs::difference::Kind;
+use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, Then, WRITE, ends};
+use sql_programs::{Answer, Kind, Reply, raised};
 
 pub(super) static RULES: &[Rule] = &[
     ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
@@ -16,8 +16,7 @@ pub(super) static RULES: &[Rule] = &[
         case.is("40P01", "*") || case.is("*", "40P01")
     }),
     ends("owner-without-a-lock", "OWNER TO locks no table. Statements before its commit have the old owner.", |case| {
-        *case.kind == Kind::OnlyPostgresWaits
-            && (case.statement_has("OWNER TO") || case.other_transaction_has("OWNER TO"))
+        *case.kind == Kind::MissingWait && (case.statement_has("OWNER TO") || case.other_transaction_has("OWNER TO"))
     }),
     ends(
         "more-conflicts",
@@ -53,13 +52,13 @@ pub(super) static RULES: &[Rule] = &[
             && !case.is("*", "42501")
     }),
     ends("waits-for-a-schema-change", "Schema changes also lock routines, sequences, types and the schema.", |case| {
-        *case.kind == Kind::OnlyOrreryWaits
+        *case.kind == Kind::NeedlessWait
             && (case.transaction_has(SCHEMA_CHANGE) || case.other_transaction_has(SCHEMA_CHANGE))
     }),
     ends(
         "waits-for-children",
         "Removing a referenced key locks the range of its children, or their whole table.",
-        |case| *case.kind == Kind::OnlyOrreryWaits && case.lock.contains(".b\"") && case.program_has(REMOVAL_OF_PARENT),
+        |case| *case.kind == Kind::NeedlessWait && case.lock.contains(".b\"") && case.program_has(REMOVAL_OF_PARENT),
     ),
     ends(
         "range-is-not-skipped",
@@ -71,29 +70,66 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends("waits-behind-a-waiter", "A statement that waits has asked for all its locks at once.", |case| {
-        *case.kind == Kind::OnlyOrreryWaits && case.another_session_waits()
+        *case.kind == Kind::NeedlessWait && case.another_session_waits()
     }),
     ends(
         "waits-before-it-fails",
         "An error counts only once the statement has the locks for what it has read.",
-        |case| *case.kind == Kind::OnlyOrreryWaits && case.is("*", OF_ROWS),
+        |case| *case.kind == Kind::NeedlessWait && case.is("*", OF_ROWS),
     ),
     ends("waits-for-a-key", "ON CONFLICT and deferrable constraints lock the key that they find.", |case| {
-        *case.kind == Kind::OnlyOrreryWaits
+        *case.kind == Kind::NeedlessWait
             && case.program_has("DO NOTHING|DEFERRABLE")
-            && (case.lock.contains("row (") || case.lock.contains("entry ("))
+            && ["row (", "a row of", "entry ("].iter().any(|key| case.lock.contains(key))
     }),
+    ends("waits-before-the-commit", "A deferred foreign key locks its parent table at once.", |case| {
+        *case.kind == Kind::NeedlessWait && case.program_has("DEFERRED") && case.lock.ends_with(".a\"")
+    }),
+    ends("locks-of-a-handled-block", "A block whose error a handler has caught keeps its locks.", |case| {
+        let has_caught = |reply: &Reply| raised(reply).any(|notice| notice.starts_with("dp caught"));
+        *case.kind == Kind::NeedlessWait
+            && case.steps.iter().flat_map(|played| &played.sides[1]).filter_map(Answer::reply).any(has_caught)
+    }),
+    ends(
+        "deferrable-key",
+        "No foreign key can refer to a deferrable key, so its change does not conflict with KEY SHARE.",
+        |case| {
+            *case.kind == Kind::MissingWait
+                && case.program_has("UNIQUE DEFERRABLE")
+                && (case.statement_has("UPDATE a t SET u") || case.other_transaction_has("UPDATE a t SET u"))
+        },
+    ),
+    ends(
+        "key-share-of-an-old-row",
+        "With one snapshot, FOR KEY SHARE fails only if the primary key has changed.",
+        |case| {
+            case.is("success", "40001")
+                && case.statement_has("KEY SHARE")
+                && case.concurrent_has("SET u|SET id|DELETE FROM a")
+        },
+    ),
+    ends(
+        "same-type",
+        "PostgreSQL builds a foreign key anew, and locks both tables, although a column keeps its type.",
+        |case| {
+            *case.kind == Kind::MissingWait
+                && (case.statement_has("ALTER u TYPE") || case.other_transaction_has("ALTER u TYPE"))
+        },
+    ),
     ends("fails-before-it-waits", "An error that holds at the statement's snapshot needs no wait.", |case| {
-        *case.kind == Kind::OnlyPostgresWaits && case.is("error", "*")
+        *case.kind == Kind::MissingWait && case.is("error", "*")
     }),
     ends(
         "reference-is-not-checked-again",
-        "PostgreSQL locks the parent of a row that its transaction updates twice, although the reference stays.",
+        "PostgreSQL checks and locks the parent of a row that its transaction updates twice, although the reference stays.",
         |case| {
-            *case.kind == Kind::OnlyPostgresWaits
-                && case.statement_has("UPDATE b|INTO b")
+            let runs_code = case.statement_has(ROUTINE) || case.program_has("TRIGGER");
+            let is_twice = case.statement_has("UPDATE b|INTO b")
                 && case.earlier_statement_has("UPDATE b|INTO b|DELETE FROM a|UPDATE a")
-                && case.other_transaction_has("FOR UPDATE|SET id|DELETE FROM a|TABLE a|SET u")
+                || runs_code && case.has_step("$$", "UPDATE b|INTO b");
+            let waits = *case.kind == Kind::MissingWait
+                && case.other_transaction_has("FOR UPDATE|SET id|DELETE FROM a|TABLE a|SET u");
+            is_twice && (waits || case.is("*", "23503 insert or update") && case.statement_has(REMOVAL_OF_PARENT))
         },
     ),
     ends(
@@ -101,7 +137,7 @@ pub(super) static RULES: &[Rule] = &[
         "DO NOTHING waits for no update of the row, and an action without rows locks no table.",
         |case| {
             let locks_table = case.statement_has("LOCK TABLE b") || case.other_transaction_has("LOCK TABLE b");
-            *case.kind == Kind::OnlyPostgresWaits
+            *case.kind == Kind::MissingWait
                 && (case.statement_has("DO NOTHING")
                     || locks_table && case.program_has(ACTION) && case.program_has(REMOVAL_OF_PARENT))
         },

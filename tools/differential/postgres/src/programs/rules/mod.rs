@@ -11,7 +11,7 @@ mod order;
 mod refusals;
 
 use super::case::Case;
-use super::difference::Kind;
+use sql_programs::Kind;
 
 pub enum Then {
     /// Both servers still have the same state.
@@ -63,11 +63,8 @@ const OF_ROWS: &str = "21|22|23|27|54001|55000|P0001|42501 row-level";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::programs::difference::differences;
     use crate::programs::pair::Played;
-    use crate::programs::script::Program;
-    use crate::programs::server::{Answer, Answers};
-    use crate::programs::wire::{Reply, Report};
+    use sql_programs::{Answer, Answers, Program, Reply, Report, differences};
 
     /// `waits`, `endless`, a row in parentheses, or an error.
     fn answer(text: &str) -> Answer {

@@ -1,15 +1,18 @@
 //! Rules for the order of work within one statement, and for the messages that tell of it.
 
 use super::{ACTION, EFFECT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, SEVERAL_ROWS, ends, goes_on};
-use crate::programs::difference::{Kind, own, raised};
-use crate::programs::server::Answer;
-use crate::programs::wire::Report;
+use sql_programs::{Answer, Kind, Reply, Report, own, raised};
+
+const OF_ARITHMETIC: &str = "22012|22003|2201E|2201F";
 
 pub(super) static RULES: &[Rule] = &[
     ends(
         "describe-in-a-failure",
-        "A failed transaction describes no statement, and PostgreSQL still describes those without rows.",
-        |case| case.is("25P02", "*") && case.statement_has("\\describe "),
+        "A failed transaction describes no statement and has lost its portals. PostgreSQL still describes those without rows.",
+        |case| {
+            case.is("25P02", "*") && case.statement_has("\\describe ")
+                || case.status_before() == 'E' && (case.statement_has("\\describe-portal") || case.is("34000", "25P02"))
+        },
     ),
     ends("portal-that-has-run", "The portal of a write cannot be executed again after its last row.", |case| {
         case.is("55000 has run already", "*") && case.program_has("RETURNING")
@@ -17,10 +20,7 @@ pub(super) static RULES: &[Rule] = &[
     ends(
         "prepared-names",
         "A prepared statement finds a new temporary table or overload at once, and in PostgreSQL with its next plan.",
-        |case| {
-            case.statement_has("EXECUTE r|\\bind")
-                && case.has_between("PREPARE r|\\parse r1", "CREATE TEMP|CREATE FUNCTION")
-        },
+        |case| case.has_in_order(&["PREPARE r|\\parse r1", "CREATE TEMP|CREATE FUNCTION", "EXECUTE r|\\bind"]),
     ),
     ends(
         "checked-at-execution",
@@ -30,13 +30,19 @@ pub(super) static RULES: &[Rule] = &[
                 || case.is("*", "42P01 \"s\"")
         },
     ),
+    ends("privileges-at-preparation", "PREPARE and Describe already check the privileges.", |case| {
+        case.is("42501", "*") && case.statement_has("PREPARE r|\\describe")
+    }),
     ends("rows-of-a-condition", "The plan decides for which rows a condition or a constant is evaluated.", |case| {
         matches!(case.kind, Kind::Errors(_))
-            && (case.is("22012", "*") || case.is("*", "22012"))
-            && (case.has_step("VIEW w AS", " WHERE ") || case.statement_has("6 / ("))
+            && (case.is(OF_ARITHMETIC, "*") || case.is("*", OF_ARITHMETIC))
+            && (case.has_step("VIEW w AS", " WHERE ") || case.statement_has("6 / (|least("))
     }),
     ends("check-of-a-skipped-row", "PostgreSQL checks a new row before it notices that the old one is gone.", |case| {
-        case.is("success", "23502|23514|42501 row-level") && (case.has_waited() || case.statement_has("WITH x"))
+        let has_drawn =
+            *case.kind == Kind::Leftovers && case.has_step("CHECK (", "val(|poke(") && case.program_has("WITH x");
+        has_drawn
+            || case.is("success", "23502|23514|42501 row-level") && (case.has_waited() || case.statement_has("WITH x"))
     }),
     ends(
         "two-faults",
@@ -48,7 +54,7 @@ pub(super) static RULES: &[Rule] = &[
             let may_have_two =
                 has_parts || case.program_has("CHECK|TRIGGER|POLICY|INDEX i|ADD g|SET DEFAULT|SET NOT NULL");
             matches!(case.kind, Kind::Errors(_))
-                && (case.is(OF_ROWS, OF_ROWS) && may_have_two || case.is("42501", "25006"))
+                && (case.is(OF_ROWS, OF_ROWS) && may_have_two || case.is("42501", "25006|42P01|42703"))
         },
     ),
     goes_on(
@@ -66,6 +72,9 @@ pub(super) static RULES: &[Rule] = &[
                 && case.replies().is_some_and(|[ours, theirs]| sorted(ours) == sorted(theirs))
         },
     ),
+    ends("order-of-a-join", "The plan decides in which order MERGE meets its rows.", |case| {
+        *case.kind == Kind::RaisedNotices && case.statement_has("USING generate_series")
+    }),
     ends("notices-before-an-error", "A statement that fails may have got further or less far.", |case| {
         *case.kind == Kind::RaisedNotices && case.is("error", "error")
     }),
@@ -91,12 +100,22 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends(
+        "reference-within-an-action",
+        "A trigger under an action sees its references checked at other moments.",
+        |case| {
+            let has_caught = |reply: &Reply| raised(reply).any(|notice| notice == "dp caught 23503");
+            case.program_has(ACTION)
+                && case.statement_has(REMOVAL_OF_PARENT)
+                && case.replies().is_some_and(|replies| replies.into_iter().any(has_caught))
+        },
+    ),
+    ends(
         "values-before-triggers",
         "A write draws from sequences for all its rows before its triggers, checks and RETURNING draw for the first.",
         |case| {
             let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
             let others_draw = draws > 1 || case.has_step("WHEN (|CHECK (|fire_", "val(|poke(");
-            matches!(case.kind, Kind::Results | Kind::RaisedNotices)
+            (matches!(case.kind, Kind::Results | Kind::RaisedNotices) || case.is("23", "*") || case.is("*", "23"))
                 && draws > 0
                 && others_draw
                 && case.statement_has(SEVERAL_ROWS)
@@ -116,6 +135,11 @@ pub(super) static RULES: &[Rule] = &[
         "cursor-with-effects",
         "A query with a volatile function runs to its end when its cursor is opened.",
         |case| case.has_step("DECLARE c", EFFECT) || case.statement_has("DECLARE c") && case.is("error", "success"),
+    ),
+    goes_on(
+        "result-before-a-failed-commit",
+        "A statement whose commit fails sends no result before the error.",
+        |case| *case.kind == Kind::Results && case.is("23", "23") && case.program_has("DEFERRED"),
     ),
     goes_on(
         "end-of-a-portal",

@@ -1,7 +1,7 @@
 //! Rules for what only one of the servers refuses.
 
 use super::{ACTION, DENIED_SEQUENCE, EFFECT, REMOVAL_OF_PARENT, ROUTINE, Rule, SEVERAL_ROWS, ends};
-use crate::programs::difference::{Kind, raised};
+use sql_programs::{Kind, raised};
 
 pub(super) static RULES: &[Rule] = &[
     // What Orrery refuses.
@@ -53,9 +53,16 @@ pub(super) static RULES: &[Rule] = &[
                 && case.statement_has(";LOCK TABLE|\\parse")
         },
     ),
+    ends("currval-after-a-restart", "A sequence that was restarted has no currval.", |case| {
+        case.is("55000 has not used", "*") && case.program_has("RESTART")
+    }),
+    ends("depth", "The manual limits the depth of statements and of calls.", |case| case.is("54001 too deeply", "*")),
+    ends("rows-in-memory", "The rows of a recursive query must fit into work_mem.", |case| {
+        case.is("53200 needs more than", "*") && case.statement_has("WITH RECURSIVE")
+    }),
     // What only PostgreSQL refuses.
     ends("limit-of-postgres", "The refusal protects a mechanism that Orrery does not have.", |case| {
-        case.is("*", "0A000|55006|55000 as arbiters|42P17 in policy|XX000 concurrently|23505 \"pg_")
+        case.is("*", "0A000|54001 stack depth|55006|55000 as arbiters|42P17 in policy|XX000|23505 \"pg_")
     }),
     ends("sequence-of-a-column", "Whoever may insert into a table may use the sequences of its columns.", |case| {
         case.is("*", DENIED_SEQUENCE)

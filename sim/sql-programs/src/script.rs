@@ -13,7 +13,8 @@
 
 use std::fmt;
 
-use anyhow::{Context, Result, bail};
+use crate::Error;
+use crate::grammar::{Generator, Grammar, Statement, statements};
 
 pub const SESSIONS: usize = 3;
 
@@ -57,17 +58,17 @@ pub enum Target {
 }
 
 impl Step {
-    pub fn action(&self) -> Result<Action<'_>> {
+    pub fn action(&self) -> Result<Action<'_>, Error> {
         Ok(match self.text.strip_prefix('\\') {
             None => self.text.strip_suffix(" AS past \\gset").map_or(Action::Query(&self.text), Action::KeepPast),
             Some("cancel") => Action::Cancel,
             Some("quit") => Action::Quit,
-            Some(messages) => Action::Messages(messages.split(" \\").map(message).collect::<Result<_>>()?),
+            Some(messages) => Action::Messages(messages.split(" \\").map(message).collect::<Result<_, _>>()?),
         })
     }
 }
 
-fn message(text: &str) -> Result<Message<'_>> {
+fn message(text: &str) -> Result<Message<'_>, Error> {
     let name = |word| if word == "-" { "" } else { word };
     let words: Vec<&str> = text.split(' ').collect();
     Ok(match words[..] {
@@ -82,10 +83,7 @@ fn message(text: &str) -> Result<Message<'_>> {
         ["close", statement] => Message::Close(Target::Statement, name(statement)),
         ["close-portal", portal] => Message::Close(Target::Portal, name(portal)),
         ["execute", portal, rows] if let Ok(rows) = rows.parse() => Message::Execute { portal: name(portal), rows },
-        _ => bail!(
-            "\\{text} is no message: write \\parse NAME SQL, \\bind PORTAL NAME VALUES, \\execute PORTAL ROWS, or \\describe, \
-             \\describe-portal, \\close or \\close-portal with a name"
-        ),
+        _ => return Err(Error::UnknownMessage(text.to_owned())),
     })
 }
 
@@ -97,14 +95,21 @@ pub fn letter(session: usize) -> char {
 pub struct Program(pub Vec<Step>);
 
 impl Program {
+    /// Draws the rule `program` of a grammar. Also returns what each rule has given.
+    pub fn draw(grammar: &Grammar, seed: u64, number: u64) -> (Self, Statement<'_>) {
+        let drawn = Generator::new(grammar, seed, number).with_habits().statement("program");
+        let program = Self::of_statements(statements(&drawn.whole.sql).iter().map(String::as_str));
+        (program.expect("the templates have only valid steps"), drawn)
+    }
+
     /// Takes generated statements, among which `session b` changes the session.
-    pub fn of_statements<'a>(statements: impl IntoIterator<Item = &'a str>) -> Result<Self> {
+    pub(crate) fn of_statements<'a>(statements: impl IntoIterator<Item = &'a str>) -> Result<Self, Error> {
         let (mut steps, mut session) = (Vec::new(), 0);
         for text in statements {
             if let Some(name) = text.strip_prefix("session ") {
                 session = (0..SESSIONS)
                     .find(|&session| name.chars().eq([letter(session)]))
-                    .with_context(|| format!("there is no session {name}: take a, b or c"))?;
+                    .ok_or_else(|| Error::UnknownSession(name.to_owned()))?;
             } else {
                 let step = Step { session, text: text.trim().to_owned() };
                 step.action()?;
@@ -114,7 +119,7 @@ impl Program {
         Ok(Self(steps))
     }
 
-    pub fn parse(script: &str) -> Result<Self> {
+    pub fn parse(script: &str) -> Result<Self, Error> {
         Self::of_statements(script.lines().map(str::trim).filter_map(|line| match line.strip_prefix("--") {
             Some(comment) => Some(comment.trim_start()).filter(|comment| comment.starts_with("session ")),
             None => Some(line.strip_suffix(';').unwrap_or(line)).filter(|line| !line.is_empty()),

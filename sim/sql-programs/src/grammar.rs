@@ -1,23 +1,25 @@
-//! Generates SQL from templates. The top of `values.txt` explains their format.
+//! Generates SQL from templates. This module knows little SQL: the templates must make sure that a statement has one right answer.
 //!
-//! This module knows little SQL. The templates themselves must make sure that a statement has one right answer.
+//! | line | meaning |
+//! | --- | --- |
+//! | `NAME: a ; b` | Templates of a rule or type. With a set as NAME, each member gets them. |
+//! | `set %SET: a b/c` | A template draws one member for all its `%SET`. `%%SET` is the part after the slash, if any. |
+//! | `type NAME SQL: a ; b` | A type with its values. It has a column `c_NAME`. |
+//!
+//! | in a template | is replaced by |
+//! | --- | --- |
+//! | `$NAME` | a template of the rule; for a type, also a constant or a column of the table `a` |
+//! | `$NAME{x}` | a template of the rule, with x for each `@` in it |
+//! | `$#NAME`, `$?NAME` | a constant of the type, with and without a cast |
+//! | `$columns`, `$values` | the definitions of all `c_NAME`, and a value for each |
+//!
+//! `$$` and `$1` stay as they are, and `<empty>` is the empty template. An indented line continues the one before. No set's name may begin
+//! with that of another.
 
 use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-
-pub const TEMPLATES: &str = concat!(
-    include_str!("values.txt"),
-    include_str!("expressions.txt"),
-    include_str!("statements.txt"),
-    include_str!("functions.txt"),
-    include_str!("definitions.txt"),
-    include_str!("routines.txt"),
-    include_str!("evaluations.txt"),
-    include_str!("spellings.txt"),
-    include_str!("cliffs.txt"),
-);
 
 /// Rules that are no types, but give expressions that a query can select on their own.
 const SELECTABLE: [&str; 4] = ["outermost", "rare", "aggregate", "window"];
@@ -68,6 +70,14 @@ impl Grammar {
 
     pub fn rules(&self) -> impl Iterator<Item = &'static str> {
         self.rules.keys().copied()
+    }
+
+    pub fn sets(&self) -> impl Iterator<Item = &'static str> {
+        self.sets.keys().copied()
+    }
+
+    pub fn templates_of(&self, rule: &str) -> &[String] {
+        &self.rules[rule]
     }
 
     fn add(&mut self, line: &'static str) {
@@ -145,6 +155,7 @@ impl<'a> Generator<'a> {
 
     /// Lets a rule or a set repeat one of its earlier choices in one draw of three. So the statements of one program tend to meet at the
     /// same table, row and function, while different programs prefer different ones.
+    #[must_use]
     pub fn with_habits(self) -> Self {
         Self { habits: Some(BTreeMap::new()), ..self }
     }
@@ -265,18 +276,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_holes_are_filled() {
-        let grammar = Grammar::load(TEMPLATES);
-        let mut generator = Generator::new(&grammar, 0, 0);
-        for (rule, choices) in &grammar.rules {
-            for _ in 0..20 * choices.len() {
-                let sql = generator.statement(rule).whole.sql;
-                assert!(grammar.sets.keys().all(|set| !sql.contains(set)), "{sql}");
-            }
-        }
-    }
-
-    #[test]
     fn an_argument_is_filled_once_and_replaces_each_at_sign() {
         let grammar = Grammar::load("all: $twice{$twice{$n}}!\ntwice: (@ + @)\nn: 1");
         assert_eq!(Generator::new(&grammar, 0, 0).statement("all").whole.sql, "((1 + 1) + (1 + 1))!");
@@ -289,7 +288,7 @@ mod tests {
 
     #[test]
     fn seed_and_round_decide_the_statements() {
-        let grammar = Grammar::load(TEMPLATES);
+        let grammar = Grammar::load(crate::TEMPLATES);
         let sql = |seed, round| Generator::new(&grammar, seed, round).statement("setup").whole.sql;
         assert_eq!(sql(1, 2), sql(1, 2));
         assert_ne!(sql(1, 2), sql(1, 3));

@@ -1,4 +1,4 @@
-//! Compares what one step has done to one session on both servers.
+//! Compares what one step has done to one session on two servers: the *subject*, and the *judge*, whose answer counts as right.
 //!
 //! The wording of errors and of a server's own notices is free. Their codes are not, and neither is the text that a program raises.
 
@@ -11,9 +11,9 @@ use super::wire::Reply;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     Endless,
-    OnlyOrreryWaits,
-    OnlyPostgresWaits,
-    /// The codes of Orrery and PostgreSQL, of which one can be a success.
+    NeedlessWait,
+    MissingWait,
+    /// The codes of the subject and the judge, of which one can be a success.
     Errors([Option<String>; 2]),
     Results,
     RaisedNotices,
@@ -28,11 +28,11 @@ impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Endless => "a statement does not end",
-            Self::OnlyOrreryWaits => "only Orrery waits",
-            Self::OnlyPostgresWaits => "only PostgreSQL waits",
+            Self::NeedlessWait => "a needless wait",
+            Self::MissingWait => "a missing wait",
             Self::Errors(codes) => {
-                let [orrery, postgres] = codes.each_ref().map(|code| code.as_deref().unwrap_or("success"));
-                return write!(f, "{orrery} instead of {postgres}");
+                let [subject, judge] = codes.each_ref().map(|code| code.as_deref().unwrap_or("success"));
+                return write!(f, "{subject} instead of {judge}");
             }
             Self::Results => "other results",
             Self::RaisedNotices => "other notices of the program",
@@ -44,28 +44,28 @@ impl fmt::Display for Kind {
     }
 }
 
-/// All differences between the answers of Orrery and PostgreSQL, the gravest first.
-pub fn differences([orrery, postgres]: [&Answer; 2]) -> Vec<Kind> {
-    match (orrery, postgres) {
-        (Answer::Replied(orrery), Answer::Replied(postgres)) => of_replies(orrery, postgres),
+/// All differences between the answers of the subject and the judge, the gravest first.
+pub fn differences([subject, judge]: [&Answer; 2]) -> Vec<Kind> {
+    match (subject, judge) {
+        (Answer::Replied(subject), Answer::Replied(judge)) => of_replies(subject, judge),
         (Answer::Endless, _) | (_, Answer::Endless) => vec![Kind::Endless],
-        (Answer::Waits, Answer::Replied(_)) => vec![Kind::OnlyOrreryWaits],
-        (Answer::Replied(_), Answer::Waits) => vec![Kind::OnlyPostgresWaits],
+        (Answer::Waits, Answer::Replied(_)) => vec![Kind::NeedlessWait],
+        (Answer::Replied(_), Answer::Waits) => vec![Kind::MissingWait],
         (Answer::Idle, Answer::Idle) | (Answer::Waits, Answer::Waits) => Vec::new(),
         (Answer::Idle, _) | (_, Answer::Idle) => unreachable!("a program ends once only one server waits"),
     }
 }
 
-fn of_replies(orrery: &Reply, postgres: &Reply) -> Vec<Kind> {
-    if orrery.code() != postgres.code() {
-        return vec![Kind::Errors([orrery, postgres].map(|reply| reply.code().map(str::to_owned)))];
+fn of_replies(subject: &Reply, judge: &Reply) -> Vec<Kind> {
+    if subject.code() != judge.code() {
+        return vec![Kind::Errors([subject, judge].map(|reply| reply.code().map(str::to_owned)))];
     }
     let aspects = [
-        (Kind::Results, orrery.results != postgres.results),
-        (Kind::TransactionStatus, orrery.status != postgres.status),
-        (Kind::RaisedNotices, !raised(orrery).eq(raised(postgres))),
-        (Kind::Notifications, orrery.notifications != postgres.notifications),
-        (Kind::OwnNotices, !own(orrery).eq(own(postgres))),
+        (Kind::Results, subject.results != judge.results),
+        (Kind::TransactionStatus, subject.status != judge.status),
+        (Kind::RaisedNotices, !raised(subject).eq(raised(judge))),
+        (Kind::Notifications, subject.notifications != judge.notifications),
+        (Kind::OwnNotices, !own(subject).eq(own(judge))),
     ];
     aspects.into_iter().filter_map(|(kind, differs)| differs.then_some(kind)).collect()
 }
@@ -83,8 +83,8 @@ pub fn own(reply: &Reply) -> impl Iterator<Item = [&str; 2]> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::wire::Report;
     use super::*;
+    use crate::wire::Report;
 
     fn report(code: &str, message: &str) -> Report {
         Report { severity: "NOTICE".to_owned(), code: code.to_owned(), message: message.to_owned(), more: Vec::new() }
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(after(|reply| reply.notices[0] = report("00000", "dp 2")), [Kind::RaisedNotices]);
         assert_eq!(after(|reply| reply.notices[1] = report("01000", "skipping")), [Kind::OwnNotices]);
         assert_eq!(after(|reply| reply.notifications.clear()), [Kind::Notifications]);
-        assert_eq!(differences([&Answer::Replied(right), &Answer::Waits]), [Kind::OnlyPostgresWaits]);
+        assert_eq!(differences([&Answer::Replied(right), &Answer::Waits]), [Kind::MissingWait]);
         assert_eq!(differences([&Answer::Endless, &Answer::Endless]), [Kind::Endless]);
     }
 }

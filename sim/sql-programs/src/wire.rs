@@ -1,22 +1,19 @@
 //! One connection, at the level of the protocol's messages.
 //!
 //! A driver hides much of what programs are compared by: command tags, the order of messages, and the state of the transaction. So
-//! the driver only logs in here, and then gives its socket back.
+//! a [host](crate::Host) only logs in, and then hands its socket over.
 
-use std::fmt;
+use std::{fmt, io};
 
-use anyhow::{Context, Result, anyhow, bail};
 use bytes::{BufMut, BytesMut};
+use fallible_iterator::FallibleIterator;
 use postgres_protocol::IsNull;
 use postgres_protocol::message::backend::{self, ErrorFields};
 use postgres_protocol::message::frontend;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio_postgres::config::Host;
-use tokio_postgres::fallible_iterator::FallibleIterator;
-use tokio_postgres::{Config, NoTls};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-use super::script::Message;
+use crate::Error;
+use crate::script::Message;
 
 /// All that a server has sent up to `ReadyForQuery`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -70,31 +67,31 @@ impl fmt::Display for Reply {
     }
 }
 
-pub struct Wire {
-    socket: TcpStream,
+pub struct Wire<S> {
+    socket: S,
     received: BytesMut,
     /// The reply and the result that have begun to arrive.
     reply: Reply,
     rows: Vec<String>,
 }
 
-impl Wire {
-    pub async fn connect(config: &Config) -> Result<Self> {
-        let [Host::Tcp(host)] = config.get_hosts() else { bail!("programs need a connection to one host, by TCP") };
-        let mut socket =
-            TcpStream::connect((host.as_str(), config.get_ports().first().copied().unwrap_or(5432))).await?;
-        socket.set_nodelay(true)?;
-        drop(config.connect_raw(&mut socket, NoTls).await?);
-        Ok(Self { socket, received: BytesMut::new(), reply: Reply::default(), rows: Vec::new() })
+impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
+    pub fn new(socket: S) -> Self {
+        Self { socket, received: BytesMut::new(), reply: Reply::default(), rows: Vec::new() }
     }
 
-    pub async fn send_query(&mut self, sql: &str) -> Result<()> {
+    pub async fn send(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        self.socket.write_all(bytes).await?;
+        Ok(self.socket.flush().await?)
+    }
+
+    pub async fn send_query(&mut self, sql: &str) -> Result<(), Error> {
         let mut bytes = BytesMut::new();
         frontend::query(sql, &mut bytes)?;
-        Ok(self.socket.write_all(&bytes).await?)
+        self.send(&bytes).await
     }
 
-    pub async fn send_messages(&mut self, messages: &[Message<'_>]) -> Result<()> {
+    pub(crate) async fn send_messages(&mut self, messages: &[Message<'_>]) -> Result<(), Error> {
         let mut bytes = BytesMut::new();
         for message in messages {
             match *message {
@@ -105,7 +102,7 @@ impl Wire {
                         Ok(IsNull::No)
                     };
                     frontend::bind(portal, statement, [], values, as_text, [], &mut bytes)
-                        .map_err(|_| anyhow!("cannot encode {message:?}"))?;
+                        .map_err(|_| io::Error::other(format!("cannot encode {message:?}")))?;
                 }
                 Message::Describe(target, name) => frontend::describe(target as u8, name, &mut bytes)?,
                 Message::Close(target, name) => frontend::close(target as u8, name, &mut bytes)?,
@@ -113,11 +110,11 @@ impl Wire {
             }
         }
         frontend::sync(&mut bytes);
-        Ok(self.socket.write_all(&bytes).await?)
+        self.send(&bytes).await
     }
 
     /// Reads up to `ReadyForQuery`. A call that is dropped loses nothing: the next one goes on.
-    pub async fn receive(&mut self) -> Result<Reply> {
+    pub async fn receive(&mut self) -> Result<Reply, Error> {
         loop {
             while let Some(message) = backend::Message::parse(&mut self.received)? {
                 if let backend::Message::ReadyForQuery(ready) = message {
@@ -125,13 +122,14 @@ impl Wire {
                 }
                 self.note(message)?;
             }
+            self.received.reserve(4_096);
             if self.socket.read_buf(&mut self.received).await? == 0 {
-                bail!("the server has closed the connection, after: {}", self.reply);
+                return Err(Error::Closed(Box::new(self.reply.clone())));
             }
         }
     }
 
-    fn note(&mut self, message: backend::Message) -> Result<()> {
+    fn note(&mut self, message: backend::Message) -> Result<(), Error> {
         use backend::Message as Sent;
         let line = match message {
             Sent::DataRow(row) => {
@@ -148,7 +146,8 @@ impl Wire {
                 return Ok(());
             }
             Sent::NoticeResponse(notice) => {
-                return report(notice.fields()).map(|notice| self.reply.notices.push(notice));
+                self.reply.notices.push(report(notice.fields())?);
+                return Ok(());
             }
             Sent::NotificationResponse(sent) => {
                 self.reply.notifications.push(format!("{} {}", sent.channel()?, sent.message()?));
@@ -167,7 +166,7 @@ impl Wire {
             Sent::CloseComplete => "closed".to_owned(),
             Sent::NoData => "no data".to_owned(),
             Sent::EmptyQueryResponse => "empty".to_owned(),
-            _ => bail!("the server has sent a message of COPY or of a login, which programs do not have"),
+            _ => return Err(Error::UnexpectedMessage),
         };
         self.rows.sort_unstable();
         self.reply.results.extend(self.rows.drain(..).chain([line]));
@@ -175,9 +174,9 @@ impl Wire {
     }
 }
 
-fn report(mut fields: ErrorFields<'_>) -> Result<Report> {
+fn report(mut fields: ErrorFields<'_>) -> io::Result<Report> {
     let mut report = Report::default();
-    while let Some(field) = fields.next().context("a malformed error or notice")? {
+    while let Some(field) = fields.next()? {
         let text = String::from_utf8_lossy(field.value_bytes()).into_owned();
         match field.type_() {
             b'S' => report.severity = text,
