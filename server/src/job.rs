@@ -5,6 +5,8 @@ use std::ops::ControlFlow;
 
 use engine::mvcc::StoreWorkers;
 use engine::node::{self, Replica, TemporaryFiles};
+use engine::sql::executor::Spill as _;
+use engine::sql::memory::MemoryBudget;
 use engine::sql::{self, Output, SqlState};
 use tokio::sync::mpsc::{Sender, WeakUnboundedSender};
 
@@ -25,6 +27,11 @@ impl Job {
     /// Runs the statement to its end, and returns all its rows with the reply. It never waits for a task.
     pub fn run(self) {
         Self { parts: None, ..self }.stream(None);
+    }
+
+    /// The memory that all sessions of its node share.
+    pub fn memory(&self) -> MemoryBudget {
+        self.files.memory()
     }
 
     /// Fails the statement, because the system gives no thread for it.

@@ -40,6 +40,11 @@ impl Node {
         self.indexing.client
     }
 
+    /// Whether the node builds or drops an index that its advisor has named.
+    pub fn is_building_index(&self) -> bool {
+        self.indexing.task.is_some()
+    }
+
     pub(super) fn tick_indexing(&mut self) -> Result<(), Error> {
         let super::Tuning { automatic_indexes: limit, advisor_ticks, .. } = self.config.tuning;
         if let Some(task) = self.indexing.task.clone() {

@@ -7,6 +7,8 @@ pub mod clock;
 pub mod disk;
 pub mod draw;
 pub mod faults;
+#[doc(hidden)]
+pub mod heap;
 pub mod network;
 pub mod spelling;
 pub mod streams;

@@ -2,6 +2,7 @@
 //!
 //! A universe allocates and frees millions of small blocks. mimalloc hands out all other free blocks of a page before it reuses
 //! one, so many allocations miss the processor's first cache. A stack hands out the block that was freed last, which is still there.
+//! It reports each block to [`heap`].
 //!
 //! # Soundness
 //! Each block comes from mimalloc, with the layout of its size class. While it is on a stack, only that thread knows it, and its
@@ -14,6 +15,7 @@ use std::cell::Cell;
 use std::ptr::{self, NonNull};
 
 use mimalloc::MiMalloc;
+use sim_hardware::heap;
 
 /// The sizes of the classes are multiples of this, which is also their alignment.
 const STEP: usize = 16;
@@ -86,6 +88,7 @@ impl Drop for Stacks {
 unsafe impl GlobalAlloc for Allocator {
     #[inline(never)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        heap::note_allocation(layout.size());
         let Some(class) = class_of(layout) else { return unsafe { MiMalloc.alloc(layout) } };
         match STACKS.try_with(|stacks| stacks.0[class].pop()) {
             Ok(Some(block)) => block.as_ptr(),
@@ -94,11 +97,13 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        heap::note_allocation(layout.size());
         unsafe { MiMalloc.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
     }
 
     #[inline(never)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        heap::note_release(layout.size());
         let Some(class) = class_of(layout) else { return unsafe { MiMalloc.dealloc(block, layout) } };
         if STACKS.try_with(|stacks| unsafe { stacks.0[class].push(NonNull::new_unchecked(block)) }) != Ok(true) {
             unsafe { MiMalloc.dealloc(block, layout_of(class)) };
@@ -108,8 +113,11 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn realloc(&self, block: *mut u8, old: Layout, size: usize) -> *mut u8 {
         let new = unsafe { Layout::from_size_align_unchecked(size, old.align()) };
         match (class_of(old), class_of(new)) {
-            (None, None) => unsafe { MiMalloc.realloc(block, old, size) },
-            (from, to) if from == to => block,
+            (from, to) if from == to => {
+                heap::note_release(old.size());
+                heap::note_allocation(size);
+                if from.is_none() { unsafe { MiMalloc.realloc(block, old, size) } } else { block }
+            }
             _ => unsafe {
                 let moved = self.alloc(new);
                 if !moved.is_null() {

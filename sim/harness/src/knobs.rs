@@ -98,7 +98,8 @@ mod tests {
     #[test]
     fn every_knob_is_drawn_at_its_least_and_between() {
         let drawn: Vec<Knobs> = (0..200).map(draw).collect();
-        for knob in knob::all() {
+        // The others force something, and only the system `twins` raises them.
+        for knob in knob::all().into_iter().filter(|knob| knob.least < knob.default) {
             let values: Vec<usize> = drawn.iter().filter_map(|knobs| knobs.get(knob.name).copied()).collect();
             assert!(values.contains(&knob.least), "{}", knob.name);
             assert!(values.iter().all(|&value| (knob.least..=knob.default).contains(&value)), "{}", knob.name);

@@ -28,10 +28,10 @@ pub fn is_of_orrery(path: &str) -> bool {
     (path.starts_with("engine") || path.starts_with("server::")) && !observes
 }
 
-/// Defines `main`, for a program with the one subject that an [`adapter`] gives.
+/// Defines `main`, for a program with the subjects that [`adapter`] gives. The first one is the default.
 #[macro_export]
 macro_rules! program {
-    ($adapter:expr) => {
+    ($adapter:expr $(, $further:expr)*) => {
         #[global_allocator]
         static ALLOCATOR: $crate::Allocator = $crate::Allocator;
 
@@ -39,7 +39,10 @@ macro_rules! program {
         $crate::declare_program!("unknown", concat!("cargo run --bin ", env!("CARGO_PKG_NAME"), " --"));
 
         fn main() -> std::process::ExitCode {
-            $crate::main(env!("CARGO_PKG_NAME"), $crate::Subjects::new($adapter))
+            #[allow(unused_mut, reason = "most programs have one subject")]
+            let mut subjects = $crate::Subjects::new($adapter);
+            $(subjects.add($further);)*
+            $crate::main(env!("CARGO_PKG_NAME"), subjects)
         }
     };
 }

@@ -78,7 +78,6 @@ pub(super) async fn allowing_crash(world: &Rc<World>, phase: impl Future<Output 
         aimed = receiver => aimed,
     };
     let (step, machine) = aimed.expect("the world keeps the sender until it is used");
-    world.record.disturb();
     world.is_disturbed.set(true);
     futures_util::future::join(phase, step.strike(world, &machine)).await;
 }

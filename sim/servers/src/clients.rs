@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use checkers::history::Outcome;
-use engine::sql::SqlState;
 use engine_postgres::driver::TextResult;
 use futures_util::future::LocalBoxFuture;
 use sim_core::overlaps::Overlaps;
@@ -13,17 +12,8 @@ use super::backup::{self, BackupError};
 use super::machines::{Machine, World};
 use super::network::elapsed;
 use super::sql::Connection;
-use crate::mixed::{Client, Connecting, Database, Failure, Request};
+use crate::mixed::{Cause, Causes, Client, Connecting, Database, Failure, Request};
 use sim_core::verdict::Verdict;
-
-/// The errors that any fault can cause. Before the first fault, nothing explains them.
-const OF_FAULTS: [SqlState; 5] = [
-    SqlState::TRANSACTION_ROLLBACK,
-    SqlState::STATEMENT_COMPLETION_UNKNOWN,
-    SqlState::CANNOT_CONNECT_NOW,
-    SqlState::ADMIN_SHUTDOWN,
-    SqlState::CONNECTION_FAILURE,
-];
 
 /// Operations append far fewer entries to the log on average, even if each commit has many parts.
 const ENTRIES_PER_OPERATION: u32 = 500;
@@ -39,9 +29,11 @@ impl Database for Rc<World> {
 
     fn connect_to_backup(&self) -> Connecting<'_> {
         Box::pin(async move {
+            let begun_ns = self.now_ns();
+            let has_met_outage = || self.causes.was_at_work(Cause::Outage, begun_ns, &[]);
             match Restored::open(self).await {
                 Ok(restored) => return Ok(Box::new(restored) as Box<dyn Client>),
-                Err(error @ BackupError::NotTaken(_)) if self.record.was_disturbed() => self.note(error.to_string()),
+                Err(error @ BackupError::NotTaken(_)) if has_met_outage() => self.note(error.to_string()),
                 Err(error) => self.fail("backups", "unusable", error.to_string()),
             }
             Err(Failure::Lost)
@@ -68,8 +60,12 @@ impl Database for Rc<World> {
         Box::pin(madsim::time::sleep(duration))
     }
 
-    fn excuses(&self, state: SqlState) -> bool {
-        OF_FAULTS.contains(&state) && self.record.was_disturbed() || World::excuses(self, state)
+    fn causes(&self) -> &Causes {
+        &self.causes
+    }
+
+    fn has_collected(&self) -> bool {
+        self.has_collected.get()
     }
 
     fn note(&self, text: String) {

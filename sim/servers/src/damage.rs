@@ -28,6 +28,8 @@ pub(super) struct Health {
     view: RefCell<Option<View>>,
     /// Set once an operator has asked for the node's removal. Even an order that has failed can still take effect.
     pub may_leave: Cell<bool>,
+    /// Set while the log has a loss that the next start must notice.
+    pub has_cut_log: Cell<bool>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,6 +70,11 @@ impl View {
 impl Health {
     pub fn is_intact(&self) -> bool {
         self.integrity.get() == Integrity::Intact
+    }
+
+    pub fn expect_lost_log(&self) {
+        self.worsen(Integrity::Recovering);
+        self.has_cut_log.set(true);
     }
 
     /// Begins the wait again after a restart: voters that are not in `node.json` yet get there only with the next tick.

@@ -5,19 +5,20 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::sql::SqlState;
 use madsim::time::sleep;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::scaled;
+use sim_core::verdict::Verdict;
 use sim_hardware::faults::FaultName;
 use sim_harness::FaultsMode;
 use tokio::sync::oneshot;
 
 use super::damage;
 use super::machines::{Machine, World};
-use super::network::ip_of;
+use super::network::{elapsed, ip_of};
 use super::scenario::MAX_MACHINES;
 use super::triggers::Trigger;
+use crate::mixed::Cause;
 use sim_hardware::draw::{Draw, below, chance};
 use sim_harness::{Overrides, Source};
 
@@ -26,6 +27,9 @@ const PROBE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// For so many seconds, damage waits for a moment at which the cluster can survive it.
 const DAMAGE_PATIENCE: u64 = 2;
+
+/// A node can take another one for the leader for so long after that has stopped, and longer while it stands still itself.
+const STALE_LEADER: Duration = Duration::from_secs(10);
 
 /// A fault with its time and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,7 +132,30 @@ pub(super) fn draw(source: &Source, overrides: &Overrides) -> Vec<Step> {
         };
         steps.push(step);
     }
+    crowd_procedures(&mut steps, &Fault::allowed(overrides), &mut source.stream("procedures", 0));
     steps
+}
+
+/// A procedure of the operator is over within milliseconds, so faults at random times seldom meet it. A third of the seeds therefore
+/// replace some of their faults by a procedure that is closely followed by two more, or by faults of its own machine or of the leader.
+fn crowd_procedures(steps: &mut [Step], allowed: &[Fault], random: &mut impl Draw) {
+    let among = |faults: &[Fault]| faults.iter().copied().filter(|fault| allowed.contains(fault)).collect::<Vec<_>>();
+    // A new node and one without files need a snapshot, and a leader that is stopped hands over.
+    let procedures = among(&[Fault::Transfer, Fault::Remove, Fault::Join, Fault::Stop, Fault::Wipe]);
+    let interruptions =
+        among(&[Fault::Kill, Fault::PowerLoss, Fault::Pause, Fault::Partition, Fault::Deafness, Fault::Reset]);
+    if procedures.is_empty() || !chance(random, 333_000) {
+        return;
+    }
+    let either = [&procedures[..], &interruptions].concat();
+    for crowd in steps.chunks_mut(3) {
+        let first = Step::draw(&procedures, Trigger::Time, random);
+        for step in &mut crowd[1..] {
+            let target = [0, first.target, step.target][below(random, 3) as usize];
+            *step = Step { after_ms: scaled(random, 200) as u16, target, ..Step::draw(&either, Trigger::Time, random) };
+        }
+        crowd[0] = Step { after_ms: 500 + first.after_ms, ..first };
+    }
 }
 
 impl Fault {
@@ -175,6 +202,16 @@ impl Fault {
             Self::Damage | Self::Wipe => "damage",
             Self::ClockJump => "clock",
             Self::Transfer | Self::Join | Self::Remove => "members",
+        }
+    }
+
+    /// What it is a cause of errors as.
+    fn causes(self) -> &'static [Cause] {
+        match self {
+            Self::ClockJump => &[Cause::WrongClock],
+            Self::FullDisk => &[Cause::Outage, Cause::FullDisk],
+            Self::DiskErrors | Self::PowerLoss | Self::Damage | Self::Wipe => &[Cause::Outage, Cause::DiskErrors],
+            _ => &[Cause::Outage],
         }
     }
 
@@ -237,6 +274,7 @@ impl Step {
             world.record.count_fault(self.fault.name());
             let _active = world.record.overlaps.begin(self.fault.class());
             world.active_faults.update(|count| count + 1);
+            self.fault.causes().iter().for_each(|cause| world.causes.note_fault(*cause));
             self.act(world, machine).await;
             world.active_faults.update(|count| count - 1);
         } else {
@@ -307,7 +345,11 @@ impl Step {
             Fault::Reset => world.network.reset(500_000),
             Fault::Transfer => {
                 let to = machine.id.get().filter(|_| self.target > 0);
+                let begun = elapsed();
                 let result = world.remote(&world.any_member()).transfer(to).await;
+                if result.is_ok() && to.is_some() {
+                    world.check_has_led(machine, begun);
+                }
                 world.record.note(format!("the transfer to {to:?}: {}", said(result)));
             }
             Fault::Join => world.start(&world.add_machine(false)),
@@ -315,6 +357,7 @@ impl Step {
                 let Some(id) = machine.id.get() else { return };
                 machine.health.may_leave.set(true);
                 let result = world.remote(&world.any_member()).remove(id).await;
+                world.removed.borrow_mut().extend(result.is_ok().then_some(id));
                 world.record.note(format!("the removal of node {id}: {}", said(result)));
             }
             Fault::HoldJobs => {
@@ -385,6 +428,15 @@ impl Step {
 }
 
 impl World {
+    /// The operator was told that this machine has got the lead.
+    fn check_has_led(&self, machine: &Machine, since: Duration) {
+        self.record.compared("members", 1);
+        if machine.led_at.get().is_none_or(|led_at| led_at + STALE_LEADER < since) {
+            let message = format!("the transfer to m{} was reported as done, but that has not led", machine.number);
+            self.record.fail(self.violation(Verdict::Safety, "members", "false-transfer", message));
+        }
+    }
+
     /// Ends the faults of the network, the disks and the clocks. Servers can be down afterwards.
     pub(super) fn heal(&self) {
         self.is_disturbed.set(false);
@@ -398,18 +450,6 @@ impl World {
             machine.disk_stalled.release();
             machine.jobs_held.release();
             damage::replace_damaged_store(self, &machine);
-        }
-    }
-
-    /// Whether a particular fault in this run explains that a client has got this error.
-    pub(super) fn excuses(&self, state: SqlState) -> bool {
-        match state {
-            SqlState::SNAPSHOT_TOO_OLD => {
-                self.record.was_disturbed() && (self.has_collected.get() || self.scenario.has_wrong_clocks())
-            }
-            SqlState::DISK_FULL => self.machines().iter().any(|machine| machine.was_full.get()),
-            SqlState::IO_ERROR => self.machines().iter().any(|machine| machine.disk_errors() > 0),
-            _ => false,
         }
     }
 }

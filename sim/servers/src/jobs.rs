@@ -18,6 +18,7 @@ use tokio::sync::mpsc::error::TrySendError;
 
 use super::environment::Interleaving;
 use super::machines::{Machine, World};
+use crate::twins::costs::Meter;
 use sim_core::host::stacks;
 use sim_hardware::draw::{Dice, below, chance};
 use sim_harness::coroutines::{Interleaved, finish, take_stack};
@@ -56,15 +57,22 @@ impl<'a> Jobs<'a> {
             });
             return;
         };
+        let meter = self.world.costs.meter(job.memory());
         let job = Rc::new(RefCell::new(Running::new(job, self.world.new_dice())));
         let mut running = self.running.borrow_mut();
         running.retain(|other| Rc::strong_count(other) > 1);
         running.push(Rc::clone(&job));
-        madsim::task::spawn_local(drive(Rc::clone(self.world), Rc::clone(self.machine), job, interleaving));
+        madsim::task::spawn_local(drive(Rc::clone(self.world), Rc::clone(self.machine), job, meter, interleaving));
     }
 }
 
-async fn drive(world: Rc<World>, machine: Rc<Machine>, job: Rc<RefCell<Running>>, interleaving: Interleaving) {
+async fn drive(
+    world: Rc<World>,
+    machine: Rc<Machine>,
+    job: Rc<RefCell<Running>>,
+    mut meter: Meter,
+    interleaving: Interleaving,
+) {
     let dice = &mut world.new_dice();
     let held_step = chance(dice, interleaving.held_ppm).then(|| scaled(dice, HELD_STEPS));
     let first_slice = 1 + scaled(dice, 64);
@@ -75,7 +83,7 @@ async fn drive(world: Rc<World>, machine: Rc<Machine>, job: Rc<RefCell<Running>>
             sleep(Duration::from_millis(below(dice, LONGEST_HOLD_MS))).await;
         }
         machine.jobs_held.wait().await;
-        let stop = job.borrow_mut().resume();
+        let stop = meter.measure(&world.costs, || job.borrow_mut().resume());
         // The job has a thread of its own, so the node does not wait for its use of the disk.
         machine.disk_clock.skip(machine.disk.take_busy_us());
         world.halt_without_power(&machine).await;

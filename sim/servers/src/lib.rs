@@ -7,6 +7,8 @@
 //! 1. Clients run the mixed workload over PostgreSQL's protocol (`clients`), while the faults of the scenario happen (`faults`).
 //! 2. The faults end. The cluster must settle, and the workload judges its history and what each node has.
 //! 3. Each *trial* puts one promise to the test on the healthy cluster (`trials`).
+//!
+//! The system [`twins`] plays generated programs on the same servers.
 
 mod backup;
 mod branch;
@@ -29,16 +31,19 @@ mod overdue;
 mod overload;
 mod password;
 mod record;
+mod refusals;
 mod resources;
 mod rest;
 mod run;
 mod scenario;
+mod sealed;
 mod space;
 mod sql;
 mod stalled_log;
 mod stores;
 mod trials;
 mod triggers;
+pub mod twins;
 
 use engine::probe::Probe;
 use sim_core::branch::Branch;
@@ -102,7 +107,7 @@ impl System for Servers {
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
-        run::play(scenario, purpose)
+        run::play(Self::NAME, scenario, purpose, run::direct).0
     }
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
@@ -112,7 +117,7 @@ impl System for Servers {
         let counts = [
             ("nodes", u64::from(*nodes)),
             ("clients", u64::from(*clients)),
-            ("operations", u64::from(*operations)),
+            ("operations", u64::from(*operations + scenario.calm_operations.min(*operations))),
             ("faults", steps.len() as u64 + u64::from(scenario.branch.is_some())),
             ("trials", trials.len() as u64),
             ("steps", work.steps().len() as u64),
@@ -166,6 +171,7 @@ pub fn adapter() -> Adapter<Servers> {
 /// A run of servers is slow, so a minute has only some hundred candidates. The first ones must be bold.
 fn remove_most(shrinker: &mut Shrinker<'_, Servers>) {
     shrinker.adopt(vec![Scenario { trials: Vec::new(), ..shrinker.best().clone() }]);
+    shrinker.adopt(vec![Scenario { calm_operations: 0, ..shrinker.best().clone() }]);
     shrinker.adopt(vec![Scenario { steps: Vec::new(), ..shrinker.best().clone() }]);
     shrinker.thin(
         |scenario| scenario.work().operations,

@@ -1,7 +1,7 @@
 //! The machines of a run, and the server processes that start and end on them.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -35,6 +35,8 @@ use super::rest::Inspection;
 use super::stores::Store;
 use super::trials::Trial;
 use super::triggers::Triggers;
+use crate::mixed::Causes;
+use crate::twins::costs::Costs;
 use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::disk::SimDisk;
 use sim_hardware::draw::{Dice, Draw as _, below};
@@ -52,6 +54,10 @@ pub struct World {
     pub runtime: Arc<dyn Runtime>,
     /// How many faults have begun and not ended.
     pub active_faults: Cell<u32>,
+    pub(super) causes: Causes,
+    pub(super) costs: Costs,
+    /// The ids whose removal the operator was told is done.
+    pub(super) removed: RefCell<BTreeSet<u8>>,
     /// Set from the first fault until [`World::heal`].
     pub(super) is_disturbed: Cell<bool>,
     /// Whether any node has moved its watermark.
@@ -93,6 +99,8 @@ pub struct Machine {
     /// Whether its store had parts of an undecided commit after its last turn.
     pub(super) has_open_stage: Cell<bool>,
     pub(super) power_losses: Cell<u32>,
+    /// Its last turn as the leader.
+    pub(super) led_at: Cell<Option<Duration>>,
     pub(super) inspection: RefCell<Inspection>,
     /// For keys and nonces.
     entropy: RefCell<Dice>,
@@ -220,6 +228,9 @@ impl World {
             dice: RefCell::new(Dice::of([scenario.seed, 2, 0, 0])),
             runtime: network.runtime(ip_of(OUTSIDE), 100, Resources::default()),
             active_faults: Cell::new(0),
+            causes: Causes::default(),
+            costs: Costs::default(),
+            removed: RefCell::default(),
             is_disturbed: Cell::new(false),
             has_collected: Cell::new(false),
             triggers: Triggers::new(scenario.seed),
@@ -308,6 +319,7 @@ impl World {
             was_full: Cell::new(false),
             has_open_stage: Cell::new(false),
             power_losses: Cell::new(0),
+            led_at: Cell::new(None),
             inspection: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });

@@ -6,6 +6,7 @@ use std::time::Duration;
 use checkers::Violation;
 use checkers::raft::Monitor;
 use engine::node::{Ready, Repair};
+use engine::raft::Role;
 use madsim::time::sleep;
 use server::hosting::Observer;
 use sim_core::machine::scaled;
@@ -13,6 +14,7 @@ use sim_core::machine::scaled;
 use super::hold::Hold;
 use super::machines::{Machine, World};
 use super::network::elapsed;
+use crate::mixed::Cause;
 use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::draw::{Dice, chance};
 use sim_harness::checks::{gauges, locks, monitor};
@@ -84,6 +86,10 @@ impl ProcessObserver {
             Repair::LogLost(Some(_)) | Repair::StoreRebuilt(_) => true,
         };
         world.record.compared("durability", 1);
+        if machine.health.has_cut_log.take() && !matches!(repair, Repair::LogLost(_)) {
+            let message = format!("m{} has not noticed that its log was cut after a clean shutdown", machine.number);
+            world.record.fail(world.violation(Verdict::Safety, "durability", "unnoticed-loss", message));
+        }
         if has_lost && machine.health.is_intact() && !machine.is_odd.get() {
             let message = format!("m{} has lost data that no fault has damaged: {repair:?}", machine.number);
             world.record.fail(world.violation(Verdict::Safety, "durability", "corruption", message));
@@ -127,6 +133,12 @@ impl Observer for ProcessObserver {
         tracing::trace!(at = ?elapsed(), "m{} ends a turn: {}", self.machine.number, describe(node));
         if !self.world.has_collected.get() {
             self.world.has_collected.set(node.machine().store().watermark() > 0);
+        }
+        if node.is_building_index() {
+            self.world.causes.note_moment(Cause::IndexBuild, elapsed().as_nanos() as u64);
+        }
+        if node.raft().role() == Role::Leader {
+            self.machine.led_at.set(Some(elapsed()));
         }
         self.machine.health.note_turn(node.raft(), &self.machine.disk);
         self.machine.has_open_stage.set(node.machine().store().oldest_staged().is_some());

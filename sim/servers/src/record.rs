@@ -1,6 +1,6 @@
 //! What has happened in a run: its digest, its counts, its story, and the first violation.
 
-use std::cell::{Cell, RefCell, RefMut};
+use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 
 use sim_core::odds::Fork;
@@ -11,7 +11,6 @@ use sim_hardware::draw::{Dice, below};
 use tokio::sync::Notify;
 
 use super::network::elapsed;
-use super::{Servers, System as _};
 use sim_core::verdict::{Finding, Verdict};
 
 pub struct Record {
@@ -22,8 +21,6 @@ pub struct Record {
     violation: RefCell<Option<Verdict>>,
     has_violation: Notify,
     pub overlaps: Overlaps,
-    /// Whether a fault or a trial has begun.
-    was_disturbed: Cell<bool>,
 }
 
 /// The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
@@ -41,7 +38,6 @@ impl Record {
             violation: RefCell::default(),
             has_violation: Notify::new(),
             overlaps: Overlaps::default(),
-            was_disturbed: Cell::new(false),
         }
     }
 
@@ -55,14 +51,6 @@ impl Record {
         if let Some(dice) = events.fork_if_due() {
             skip_random_numbers(dice);
         }
-    }
-
-    pub fn disturb(&self) {
-        self.was_disturbed.set(true);
-    }
-
-    pub fn was_disturbed(&self) -> bool {
-        self.was_disturbed.get()
     }
 
     pub fn keeps_fault(&self) -> bool {
@@ -98,7 +86,7 @@ impl Record {
         self.violation.take().expect("it is set before the notification")
     }
 
-    pub fn sum_up(&self, seed: u64, outcome: Verdict) -> Played<()> {
+    pub fn sum_up(&self, system: &'static str, seed: u64, outcome: Verdict) -> Played<()> {
         self.events.borrow_mut().sum_up(Report {
             outcome,
             checks: self.checks.take().into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
@@ -107,7 +95,7 @@ impl Record {
                 .map(|(name, hits)| (name.to_string(), hits))
                 .chain(self.overlaps.counts())
                 .collect(),
-            ..Report::new(seed, Servers::NAME)
+            ..Report::new(seed, system)
         })
     }
 }

@@ -9,6 +9,7 @@ use engine::storage::AnyStorage;
 
 use super::machines::{Machine, World};
 use super::observer::Node;
+use super::sealed;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
 use sim_hardware::draw::MILLION;
@@ -83,6 +84,11 @@ impl World {
         let mut by_position: BTreeMap<u64, (String, Listing)> = BTreeMap::new();
         for machine in self.members() {
             let (name, data) = (format!("m{}", machine.number), self.result_of_inspection(&machine)?);
+            if machine.store.get().encrypted {
+                let fail =
+                    |found| self.violation(Verdict::Safety, "encryption", "exposed", format!("on {name}, {found}"));
+                self.record.compared("encryption", sealed::check(&machine.disk).map_err(fail)?);
+            }
             let Some((other, expected)) = by_position.get(&data.applied) else {
                 by_position.insert(data.applied, (name, data));
                 continue;

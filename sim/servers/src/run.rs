@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use madsim::runtime::Runtime;
 use madsim::time::sleep;
 use server::MemberState;
@@ -12,29 +13,43 @@ use tokio::sync::oneshot;
 
 use super::branch::allowing_crash;
 use super::machines::{Machine, OUTSIDE, World, spawn_on};
-use super::network::ip_of;
+use super::network::{elapsed, ip_of};
 use super::record::Record;
 use super::sql::Connection;
 use super::{Scenario, Trial, life_cycle};
-use crate::mixed::{Failure, Mix};
+use crate::mixed::{AFTERMATH_NS, Cause, Failure, Mix, Then};
 use sim_core::host::{stacks, thread_cpu_us};
 use sim_core::verdict::{Finding, Verdict};
 
 /// The time for a healthy cluster to agree on its members and its leader, in seconds. A new node may have to try twice.
 const SETTLE_SECONDS: u64 = 45;
 
-pub fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
+/// The mean time between two operations after the faults.
+const CALM_PAUSE: Duration = Duration::from_millis(40);
+
+/// Plays a world that `direct` leads. Also returns its result, if the run has passed.
+pub fn play<T: Send + 'static>(
+    system: &'static str,
+    scenario: &Scenario,
+    purpose: Purpose,
+    direct: impl AsyncFnOnce(&Rc<World>) -> Result<T, Verdict> + Send + 'static,
+) -> (Played<()>, Option<T>) {
     isolation::on_new_thread(stacks::ANY_STATEMENT, || {
         let (start_us, record) = (thread_cpu_us(), Rc::new(Record::new(purpose, scenario.fork)));
-        let outcome = isolation::catch(|| simulate(scenario, &record))
-            .unwrap_or_else(|panic| Verdict::Panic(record.finding("engine", "panic", panic)));
-        let mut played = record.sum_up(scenario.seed, outcome);
+        let ended = isolation::catch(|| simulate(scenario, &record, direct))
+            .unwrap_or_else(|panic| Err(Verdict::Panic(record.finding("engine", "panic", panic))));
+        let (outcome, result) = ended.map_or_else(|verdict| (verdict, None), |result| (Verdict::Pass, Some(result)));
+        let mut played = record.sum_up(system, scenario.seed, outcome);
         played.report.cpu_us = thread_cpu_us() - start_us;
-        played
+        (played, result)
     })
 }
 
-fn simulate(scenario: &Scenario, record: &Rc<Record>) -> Verdict {
+fn simulate<T: 'static>(
+    scenario: &Scenario,
+    record: &Rc<Record>,
+    direct: impl AsyncFnOnce(&Rc<World>) -> Result<T, Verdict> + 'static,
+) -> Result<T, Verdict> {
     scenario.environment.install();
     let mut config = madsim::Config::default();
     config.net.send_latency = Duration::from_micros(50)..Duration::from_micros(scenario.latency_us.into());
@@ -46,40 +61,61 @@ fn simulate(scenario: &Scenario, record: &Rc<Record>) -> Verdict {
         spawn_on(&outside, async move {
             let outcome = tokio::select! {
                 biased;
-                violation = world.record.violation() => violation,
-                result = direct(&world) => result.err().unwrap_or(Verdict::Pass),
+                violation = world.record.violation() => Err(violation),
+                result = direct(&world) => result,
             };
             // A process frees what it holds only when its tasks are dropped.
             world.end();
             sleep(Duration::ZERO).await;
-            verdict.send(outcome).expect("the run waits for it");
+            assert!(verdict.send(outcome).is_ok(), "the run waits for it");
         });
         judged.await.expect("the outside is never killed")
     })
 }
 
-async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
-    let work = world.scenario.work();
-    let mix = Mix::new(world, &work, world.scenario.shape());
+/// Starts the first node.
+pub async fn found(world: &Rc<World>) -> Result<Rc<Machine>, Verdict> {
     let founder = world.add_machine(false);
     world.start(&founder);
-    settle(world).await?;
+    settle(world).await.map(|()| founder)
+}
+
+/// Lets the other nodes join.
+pub async fn grow(world: &Rc<World>) -> Result<(), Verdict> {
+    for _ in 1..world.scenario.nodes {
+        world.start(&world.add_machine(false));
+    }
+    settle(world).await
+}
+
+pub async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
+    let work = world.scenario.work();
+    let mix = Mix::new(world, &work, world.scenario.shape());
+    let founder = found(world).await?;
     set_up(world, &mix, &founder).await.map_err(|failure| {
         world.violation(Verdict::Liveness, "recovery", "setup", format!("a single node takes no tables: {failure}"))
     })?;
     if world.scenario.trials.contains(&Trial::FailedJoin) {
         Trial::FailedJoin.judge(world, life_cycle::failed_join(world, &founder).await)?;
     }
-    for _ in 1..world.scenario.nodes {
-        world.start(&world.add_machine(false));
+    grow(world).await?;
+    let mut sessions = mix.sessions();
+    let calm = work.resized(world.scenario.calm_operations.min(world.scenario.operations));
+    let then = if calm.operations.is_empty() { Then::Leave } else { Then::Stay };
+    let clients = mix.run(&mut sessions, &work, world.scenario.duration(), then);
+    allowing_crash(world, futures_util::future::join(clients, disturb(world)).map(drop)).await;
+    if then == Then::Stay {
+        end_faults(world).await?;
+        sleep(Duration::from_nanos(AFTERMATH_NS)).await;
+        world.record.note("the calm phase begins".into());
+        mix.run(&mut sessions, &calm, CALM_PAUSE * calm.operations.len() as u32, Then::Leave).await;
     }
-    settle(world).await?;
-    allowing_crash(world, disturb(world, &mix)).await;
     recover(world, async |connection| mix.audit(Box::new(connection)).await).await?;
     world.judge_overdue().await?;
     judge(world, &mix)?;
     for trial in &world.scenario.trials {
-        world.record.disturb();
+        world.causes.note_fault(Cause::Outage);
+        world.causes.note_fault(Cause::FullDisk);
         trial.hold(world).await?;
         recover(world, async |connection| mix.write_and_read(Box::new(connection)).await).await?;
     }
@@ -107,29 +143,32 @@ fn judge(world: &World, mix: &Mix<'_>) -> Result<(), Verdict> {
     }
 }
 
-/// Runs the clients and the faults, until all of them have ended.
-async fn disturb(world: &Rc<World>, mix: &Mix<'_>) {
-    let steps = &world.scenario.steps;
-    let duration = Duration::from_millis(1_000 + steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>());
-    let faults = async {
-        let mut begun = Vec::new();
-        for step in steps {
-            sleep(Duration::from_millis(step.after_ms.into())).await;
-            if world.record.keeps_fault() {
-                world.record.disturb();
-                begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
-            }
+/// Runs the faults, until all of them have ended.
+pub async fn disturb(world: &Rc<World>) {
+    let mut begun = Vec::new();
+    for step in &world.scenario.steps {
+        sleep(Duration::from_millis(step.after_ms.into())).await;
+        if world.record.keeps_fault() {
+            begun.push(madsim::task::spawn_local(step.happen(Rc::clone(world))));
         }
-        // An order can wait for a server that no fault starts again.
-        for fault in begun {
-            let end = world.within(u64::from(u16::MAX), async || {
-                world.members().iter().filter(|_| fault.is_finished()).for_each(|machine| world.start(machine));
-                fault.is_finished()
-            });
-            assert!(end.await, "each fault ends");
-        }
-    };
-    futures_util::future::join(mix.run(duration), faults).await;
+    }
+    // An order can wait for a server that no fault starts again.
+    for fault in begun {
+        let end = world.within(u64::from(u16::MAX), async || {
+            world.members().iter().filter(|_| fault.is_finished()).for_each(|machine| world.start(machine));
+            fault.is_finished()
+        });
+        assert!(end.await, "each fault ends");
+    }
+}
+
+/// Heals the hardware, and waits for the cluster to recover. Soon afterwards, the faults so far explain no more errors.
+async fn end_faults(world: &Rc<World>) -> Result<(), Verdict> {
+    world.record.note("the faults have ended".into());
+    world.heal();
+    settle(world).await?;
+    world.causes.note_recovery(elapsed().as_nanos() as u64);
+    Ok(())
 }
 
 /// Ends all faults. Then each node must serve this client.
@@ -137,11 +176,10 @@ async fn recover<'w>(
     world: &'w Rc<World>,
     client: impl AsyncFn(Connection<'w>) -> Result<(), Failure>,
 ) -> Result<(), Verdict> {
-    world.record.note("the faults have ended".into());
-    world.heal();
+    end_faults(world).await?;
     let mut last = String::new();
     let serves = async || {
-        if settle(world).await.is_err() {
+        if !last.is_empty() && settle(world).await.is_err() {
             return true;
         }
         for machine in world.members() {
@@ -181,6 +219,9 @@ async fn find_obstacle(world: &World) -> Option<String> {
         return Some(format!("m{} is not ready", machine.number));
     }
     let ids: BTreeSet<u8> = members.iter().filter_map(|machine| machine.id.get()).collect();
+    if let Some(id) = ids.intersection(&world.removed.borrow()).next() {
+        return Some(format!("node {id} still runs, although its removal was reported as done"));
+    }
     let mut leaders = BTreeSet::new();
     for machine in &members {
         let Some(status) = world.status(machine).await else {

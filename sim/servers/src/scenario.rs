@@ -1,5 +1,7 @@
 //! What a seed decides about a cluster of servers.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::machine::{Invalid, scaled};
@@ -31,6 +33,9 @@ pub struct Scenario {
     pub clients: u8,
     /// The number of operations of all clients together. They are spread over the time of the faults.
     pub operations: u32,
+    /// When the cluster has recovered from the faults, the clients repeat so many of the first operations, in the same sessions.
+    #[serde(default)]
+    pub(super) calm_operations: u32,
     pub lists: u8,
     /// A piece of a stream takes up to so long.
     pub latency_us: u32,
@@ -73,6 +78,7 @@ impl Scenario {
             nodes: [1, 1, 1, 2, 3, 3, 3, 4][below(random, 8) as usize],
             clients: 3 + below(random, 5) as u8,
             operations,
+            calm_operations: [0, 10, 20][below(&mut source.stream("calm", 0), 3) as usize],
             lists: 1 + below(random, 6) as u8,
             latency_us: 100 + scaled(random, 8_000) as u32,
             window: 1_024 + scaled(random, 256 << 10) as u32,
@@ -92,6 +98,41 @@ impl Scenario {
         }
     }
 
+    /// The same cluster and faults, without clients and trials.
+    pub(super) fn without_work(self) -> Self {
+        let (operations, calm_operations, trials) = (0, 0, Vec::new());
+        Self {
+            clients: 1,
+            lists: 1,
+            operations,
+            calm_operations,
+            trials,
+            filler_rows: None,
+            work: None,
+            branch: None,
+            ..self
+        }
+    }
+
+    /// One server with the default settings on a quick network, without faults or work.
+    pub(super) fn plain(&self) -> Self {
+        let defaults = server::Settings::default();
+        Self {
+            nodes: 1,
+            latency_us: 100,
+            window: 1 << 20,
+            split_ppm: 0,
+            raft_log_size: defaults.raft_log_size as u32,
+            peer_queue_size: defaults.peer_queue_size as u32,
+            retention: defaults.retention as u32,
+            steps: Vec::new(),
+            stores: Vec::new(),
+            environment: Environment::default(),
+            fork: None,
+            ..self.clone().without_work()
+        }
+    }
+
     /// The operations that are played.
     pub(super) fn work(&self) -> Work {
         self.work
@@ -101,6 +142,11 @@ impl Scenario {
 
     pub(super) fn with_work(&self, work: Work) -> Self {
         Self { operations: work.operations.len() as u32, work: Some(work), ..self.clone() }
+    }
+
+    /// The time over which the operations are spread.
+    pub(super) fn duration(&self) -> Duration {
+        Duration::from_millis(1_000 + self.steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>())
     }
 
     /// Whether clocks may differ by more than the nodes tolerate.
@@ -128,6 +174,7 @@ impl Scenario {
             ("nodes", self.nodes.into(), 1, MAX_MACHINES.into()),
             ("clients", self.clients.into(), 1, 100),
             ("operations", self.operations, 0, 1_000_000),
+            ("calm_operations", self.calm_operations, 0, 1_000_000),
             ("lists", self.lists.into(), 1, 255),
             ("latency_us", self.latency_us, 100, 10_000),
             ("window", self.window, 1_024, u32::MAX),
@@ -144,28 +191,36 @@ impl Scenario {
     }
 
     pub(super) fn rows(&self) -> Vec<(String, String)> {
-        let Self { nodes, clients, operations, lists, latency_us, window, split_ppm, .. } = self;
-        let Self { raft_log_size, peer_queue_size, retention, .. } = self;
+        let Self { clients, operations, lists, .. } = self;
         let trials: Vec<&str> = self.trials.iter().map(|trial| trial.name()).collect();
+        let rows = [
+            ("workload", format!("{clients} clients, {operations} operations on {lists} lists")),
+            ("ingredients", self.work().kinds().map(Kind::name).collect::<Vec<_>>().join(", ")),
+            ("trials", if trials.is_empty() { "none".into() } else { trials.join(", ") }),
+        ];
+        let filler_rows = self.filler_rows.filter(|_| self.trials.contains(&Trial::SmallDisks));
+        rows.into_iter()
+            .chain((self.calm_operations > 0).then(|| ("calm", format!("{} operations", self.calm_operations))))
+            .chain(filler_rows.map(|rows| ("filler rows", rows.to_string())))
+            .map(|(label, text)| (label.into(), text))
+            .chain(self.rows_of_cluster())
+            .collect()
+    }
+
+    pub(super) fn rows_of_cluster(&self) -> Vec<(String, String)> {
+        let Self { nodes, latency_us, window, split_ppm, raft_log_size, peer_queue_size, retention, .. } = self;
         let rows = [
             ("nodes", nodes.to_string()),
             (
                 "settings",
                 format!("raft_log_size {raft_log_size}, peer_queue_size {peer_queue_size}, retention {retention}"),
             ),
-            ("workload", format!("{clients} clients, {operations} operations on {lists} lists")),
-            ("ingredients", self.work().kinds().map(Kind::name).collect::<Vec<_>>().join(", ")),
             ("network", format!("up to {latency_us} us, windows of {window} bytes, {split_ppm} ppm are split")),
-            ("trials", if trials.is_empty() { "none".into() } else { trials.join(", ") }),
         ];
-        let steps = self.steps.iter().map(|step| ("fault", step.to_string()));
-        let stores = self.stores.iter().map(|store| ("store", store.to_string()));
-        let filler_rows = self.filler_rows.filter(|_| self.trials.contains(&Trial::SmallDisks));
         rows.into_iter()
-            .chain(filler_rows.map(|rows| ("filler rows", rows.to_string())))
             .chain(self.open_files.map(|limit| ("open files", limit.to_string())))
-            .chain(stores)
-            .chain(steps)
+            .chain(self.stores.iter().map(|store| ("store", store.to_string())))
+            .chain(self.steps.iter().map(|step| ("fault", step.to_string())))
             .chain(self.branch.map(|branch| ("branch", branch.to_string())))
             .map(|(label, text)| (label.into(), text))
             .chain(self.environment.rows())

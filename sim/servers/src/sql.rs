@@ -13,10 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::machines::{Machine, World};
 use super::overdue::Peer;
-use crate::mixed::{Client, Failure, Request};
-
-/// A client gives up on a request after so long. That is longer than a node waits for a leader.
-const PATIENCE: Duration = Duration::from_secs(8);
+use crate::mixed::{Client, Failure, PATIENCE, Request};
 
 /// The bytes in one message of COPY. They end in the middle of a row.
 const COPY_PIECE: usize = 5_000;
@@ -60,6 +57,11 @@ impl<'w> Connection<'w> {
         let mut all = vec![("user", "orrery")];
         all.extend(settings.iter().map(|(name, value)| (*name, value.as_str())));
         connection.exchange(&startup(&all)).await.map(|_| connection)
+    }
+
+    pub fn into_socket(self) -> Socket {
+        assert!(self.input.is_empty(), "the server says nothing unasked after a login");
+        self.socket
     }
 
     /// Returns the first value of each row.

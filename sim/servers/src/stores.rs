@@ -71,6 +71,11 @@ impl Store {
         (0..count).map(|_| Self::draw_one(random)).collect()
     }
 
+    /// A B+ tree that keeps little in memory.
+    pub(super) fn frugal() -> Self {
+        Self { pool_size: Some(128 << 10), checkpoint_size: Some(1 << 20), ..Self::default() }
+    }
+
     fn draw_one(random: &mut impl Draw) -> Self {
         let page_size = choose(random, &PAGE_SIZES);
         Self {

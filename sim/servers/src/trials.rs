@@ -24,7 +24,7 @@ use super::machines::{Machine, World};
 use super::run::settle;
 use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
-use super::{cancel, life_cycle, odd_node, overload, password};
+use super::{cancel, life_cycle, odd_node, overload, password, refusals};
 use crate::mixed::Failure;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
@@ -84,6 +84,12 @@ pub enum Trial {
     Password,
     /// A server stays within its files, memory and threads, and notices a port that dies.
     Overload,
+    /// A new node cannot replace a member that runs.
+    NeedlessReplacement,
+    /// A removal is refused if the remaining nodes would lack a majority.
+    LastMajority,
+    /// A node notices that its log has become shorter since a clean shutdown.
+    CutLog,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
@@ -113,6 +119,9 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::EmptyFounder, "empty-founder", 350_000),
     (Trial::SmallDisks, "small-disks", 450_000),
     (Trial::Overload, "overload", 350_000),
+    (Trial::NeedlessReplacement, "needless-replacement", 80_000),
+    (Trial::LastMajority, "last-majority", 150_000),
+    (Trial::CutLog, "cut-log", 150_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -145,7 +154,7 @@ impl Trial {
 
     pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
         let least_members = match self {
-            Self::OldImage | Self::Divergence | Self::Replacement => 3,
+            Self::OldImage | Self::Divergence | Self::Replacement | Self::LastMajority | Self::CutLog => 3,
             Self::Handover
             | Self::NoQuorum
             | Self::Copy
@@ -153,6 +162,7 @@ impl Trial {
             | Self::Oversized
             | Self::FailedJoin
             | Self::Copies
+            | Self::NeedlessReplacement
             | Self::EmptyFounder => 2,
             _ => 1,
         };
@@ -176,6 +186,9 @@ impl Trial {
             Self::Replacement => life_cycle::replacement(world, &machine).await,
             Self::Copies => life_cycle::copies(world, &machine).await,
             Self::EmptyFounder => life_cycle::empty_founder(world, &machine).await,
+            Self::NeedlessReplacement => refusals::needless_replacement(world, &machine).await,
+            Self::LastMajority => refusals::last_majority(world).await,
+            Self::CutLog => refusals::cut_log(world, &machine).await,
             Self::Garbage => garbage(world, &machine).await,
             Self::Overload => overload::hold(world, &machine).await,
             Self::Orphans => orphans(world, &machine).await,

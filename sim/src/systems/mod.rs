@@ -16,6 +16,7 @@ pub use sim_embedded::Embedded;
 pub use sim_harness::{FromBytes, Overrides};
 pub use sim_nodes::Nodes;
 pub use sim_servers::Servers;
+pub use sim_servers::twins::Twins;
 pub use sim_sessions::Sessions;
 pub use sim_store::{self as store, Store};
 
@@ -26,6 +27,7 @@ pub(crate) fn subjects() -> Subjects {
     subjects.add(with_page(sim_embedded::adapter()));
     subjects.add(with_page(sim_sessions::adapter()));
     subjects.add(with_page(sim_servers::adapter()));
+    subjects.add(with_page(sim_servers::twins::adapter()));
     subjects.add(with_page(sim_nodes::adapter()));
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     subjects.add(sim_clusters::adapter());
@@ -43,8 +45,8 @@ fn with_page<S: System>(mut adapter: Adapter<S>) -> Adapter<S> {
 /// The name of a system, and what draws its universe.
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 
-/// The system of a seed, or `None` for the cluster. 70 of 100 seeds draw a system with several nodes. The shares give each system at
-/// least a tenth of the CPU time, and sessions the most, because they test the most code.
+/// The system of a seed, or `None` for the cluster. 70 of 100 seeds draw a system with several nodes. The shares give each system but
+/// the twins at least a tenth of the CPU time, and sessions the most, because they test the most code.
 ///
 /// All seeds draw the cluster if an override means something only to the cluster.
 fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
@@ -60,7 +62,8 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
         13..22 => Some(of::<Embedded>()),
         22..30 => Some(of::<Sessions>()),
         30..41 => Some(of::<Servers>()),
-        41..76 => Some(of::<Nodes>()),
+        41..70 => Some(of::<Nodes>()),
+        70..76 => Some(of::<Twins>()),
         _ => None,
     }
 }

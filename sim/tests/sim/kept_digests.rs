@@ -13,8 +13,8 @@ use scenarios::{Overrides, Scenario, StorageOptions, WorkloadKind};
 use crate::program::Folder;
 
 /// The systems, and how many seeds of each are kept.
-const SYSTEMS: [(&str, u64); 6] =
-    [("cluster", 28), ("nodes", 6), ("store", 4), ("embedded", 4), ("sessions", 2), ("servers", 2)];
+const SYSTEMS: [(&str, u64); 7] =
+    [("cluster", 28), ("nodes", 6), ("store", 4), ("embedded", 4), ("sessions", 2), ("servers", 2), ("twins", 2)];
 
 #[test]
 fn the_digests_are_those_that_were_kept() {

@@ -25,10 +25,15 @@ pub struct Postgres {
 
 impl Postgres {
     pub fn start() -> Self {
+        Self::start_with("--auth-host=md5")
+    }
+
+    /// Takes an option of `initdb`.
+    pub fn start_with(option: &str) -> Self {
         let script = r#"echo "postgres://$PGUSER:$PGPASSWORD@127.0.0.1:$PGPORT/$PGDATABASE"; read -r line || true"#;
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let mut shell = Command::new("pg_virtualenv")
-            .args(["-t", "-v", "15", "-i", "--auth-host=md5", "-o", "deadlock_timeout=20ms", "sh", "-c", script])
+            .args(["-t", "-v", "15", "-i", option, "-o", "deadlock_timeout=20ms", "sh", "-c", script])
             .env("PGPORT", port.to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -39,7 +44,7 @@ impl Postgres {
         Self { shell, url }
     }
 
-    fn query(&self, sql: &str) -> String {
+    pub fn query(&self, sql: &str) -> String {
         let output = Command::new("psql").args(["-XAtc", sql, &self.url]).output().unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()

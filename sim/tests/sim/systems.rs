@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
-use sim::systems::{Cluster, Embedded, Nodes, Overrides, Servers, Sessions, Store};
+use sim::systems::{Cluster, Embedded, Nodes, Overrides, Servers, Sessions, Store, Twins};
 use sim_core::report::Counts;
 use sim_core::sweep::{Options, Results, Shard, sweep, sweep_of};
 use sim_core::trace::Trace;
@@ -88,6 +88,11 @@ fn servers_pass() {
 }
 
 #[test]
+fn twins_pass() {
+    assert!(passes_twice::<Twins>(effort::scaled(20), short(30)).committed > 0);
+}
+
+#[test]
 fn nodes_pass() {
     assert!(passes_twice::<Nodes>(effort::scaled(10), short(100)).committed > 0);
 }
@@ -109,6 +114,7 @@ fn each_system_keeps_the_rules_of_the_trait() {
     keeps_the_rules::<Sessions>(&short(4));
     keeps_the_rules::<Nodes>(&short(50));
     keeps_the_rules::<Servers>(&short(10));
+    keeps_the_rules::<Twins>(&short(10));
 }
 
 fn kept_traces_pass<S: System>() {
@@ -135,6 +141,7 @@ fn kept_traces_of_format_4_pass() {
     kept_traces_pass::<Embedded>();
     kept_traces_pass::<Sessions>();
     kept_traces_pass::<Servers>();
+    kept_traces_pass::<Twins>();
     kept_traces_pass::<Nodes>();
 }
 

@@ -26,6 +26,11 @@ knob! {
     LARGE = "locks.large_statement", 64, at least 0
 }
 
+knob! {
+    /// After so many of its first grants of locks, a statement runs again although its result stands. That must not show.
+    FORCED_RERUNS = "locks.forced_reruns", 0, at least 0
+}
+
 /// Most transactions have no more locks.
 const USUAL: usize = 4;
 
@@ -211,7 +216,8 @@ impl Locker {
                 progress.known.escalates |= progress.grants > 3 && asked.len() > LARGE.get();
                 (progress.granted, progress.known.was_granted) = (asked, true);
                 let has_stale_values = variables.inputs().is_some_and(Inputs::has_stale_values);
-                if progress.stands(txn, is_alone, stale_before, store)? && !has_stale_values {
+                let is_forced = progress.grants <= FORCED_RERUNS.get() && !has_streamed(txn);
+                if progress.stands(txn, is_alone, stale_before, store)? && !has_stale_values && !is_forced {
                     return Ok(Next::Done);
                 }
             }
@@ -316,7 +322,7 @@ impl Progress {
         if self.has_stopped {
             return Ok(false);
         }
-        if txn.snapshot() == store.applied() || txn.claims().is_some_and(|claims| claims.attempt.has_streamed) {
+        if txn.snapshot() == store.applied() || has_streamed(txn) {
             return Ok(true);
         }
         if !is_alone && !txn.moves() {
@@ -388,6 +394,10 @@ impl Progress {
         }
         Ok(())
     }
+}
+
+fn has_streamed(txn: &Txn) -> bool {
+    txn.claims().is_some_and(|claims| claims.attempt.has_streamed)
 }
 
 /// Whether the commit of another transaction can make an error go away.

@@ -306,7 +306,7 @@ impl SimDisk {
         state.trip(self.epoch.get(), kind, path);
         let result = state.begin(self.epoch.get(), kind).and_then(|ordinal| {
             state.begin_effect(kind)?;
-            act(&mut state, ordinal)
+            crate::heap::uncounted(|| act(&mut state, ordinal))
         });
         state.end_effect(operation, result).map_err(|kind| Error::new(operation, path, kind))
     }

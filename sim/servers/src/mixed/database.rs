@@ -9,6 +9,11 @@ use engine_postgres::driver::TextResult;
 use futures_util::future::LocalBoxFuture;
 use sim_core::overlaps::Overlaps;
 
+use super::Causes;
+
+/// A client gives up on a request after so long. That is longer than a node waits for a leader.
+pub const PATIENCE: Duration = Duration::from_secs(8);
+
 pub type Connecting<'a> = LocalBoxFuture<'a, Result<Box<dyn Client + 'a>, Failure>>;
 
 pub trait Database {
@@ -32,8 +37,11 @@ pub trait Database {
 
     fn sleep(&self, duration: Duration) -> LocalBoxFuture<'_, ()>;
 
-    /// Whether the faults so far can explain this error.
-    fn excuses(&self, state: SqlState) -> bool;
+    /// The system notes its faults here, and the clients their actions.
+    fn causes(&self) -> &Causes;
+
+    /// Whether any node has begun to remove old versions.
+    fn has_collected(&self) -> bool;
 
     /// Adds an event to the digest and to the story.
     fn note(&self, text: String);

@@ -2,12 +2,12 @@
 //!
 //! Independent steps seldom race with each other, and seldom find anything in a cache. So a run has *phases*, in each of which all
 //! clients use the same few ingredients. Operations come in bursts, and a step often repeats a recent one, or one that a rollback
-//! has just undone.
+//! has just undone. Half of the phases are *narrow*: they use only two variants of each ingredient, so that these meet again and again.
 
 use std::collections::BTreeSet;
 
 use super::ingredients::{Generators, Kind, Place, Step};
-use super::work::{Choices, Ending, Level, Operation};
+use super::work::{Beginning, Choices, Ending, Level, Operation};
 use sim_hardware::draw::{Dice, Draw};
 
 /// The mean number of operations in a phase.
@@ -15,6 +15,9 @@ const PHASE_OPERATIONS: u8 = 25;
 
 /// So many of the latest steps can be repeated.
 const RECENT_STEPS: u8 = 16;
+
+/// A narrow phase draws so often to get one of its variants.
+const DRAWS_FOR_VARIANT: usize = 16;
 
 /// A step of `large` costs as much as dozens of others. Without a bound in each window, a run can take ten times the usual time.
 const MAX_LARGE_STEPS: usize = 7;
@@ -43,6 +46,8 @@ struct Phase {
     plain_percent: u8,
     /// The operations that are due together with the one before.
     burst_percent: u8,
+    /// In a narrow phase, a step of each variant so far.
+    variants: Option<Vec<Step>>,
 }
 
 impl Phase {
@@ -52,7 +57,25 @@ impl Phase {
             levels: [(); 2].map(|()| choices.choose(&Level::ALL)),
             plain_percent: choices.choose(&[15, 35, 35, 60]),
             burst_percent: choices.choose(&[0, 50, 75]),
+            variants: choices.percent(50).then(Vec::new),
         }
+    }
+
+    fn step(&mut self, generators: &mut Generators, choices: &mut Choices) -> Step {
+        let kind = choices.choose(&self.kinds);
+        let mut step = kind.draw(generators, choices);
+        let Some(variants) = &mut self.variants else { return step };
+        for _ in 0..DRAWS_FOR_VARIANT {
+            if variants.iter().any(|known| known.has_variant_of(&step)) {
+                break;
+            }
+            if variants.iter().filter(|known| known.kind() == kind).count() < 2 {
+                variants.push(step.clone());
+                break;
+            }
+            step = kind.draw(generators, choices);
+        }
+        step
     }
 }
 
@@ -74,7 +97,7 @@ impl Drawer {
         let mut steps = vec![self.step(choices)];
         let place = steps[0].place();
         if place == Place::Outside || place == Place::Anywhere && choices.percent(40) {
-            return Operation { client, pause_percent, level: None, steps, ending };
+            return Operation { client, pause_percent, level: None, beginning: Beginning::Plain, steps, ending };
         }
         for _ in 0..choices.choose(&[0, 1, 1, 2, 3, 4, 7]) {
             steps.extend(Some(self.step(choices)).filter(|step| step.place() != Place::Outside));
@@ -82,7 +105,9 @@ impl Drawer {
         while choices.percent(25) && steps.len() < 20 {
             add_savepoint(&mut steps, choices);
         }
-        Operation { client, pause_percent, level: Some(choices.choose(&self.phase.levels)), steps, ending }
+        let level = Some(choices.choose(&self.phase.levels));
+        let beginning = if choices.percent(30) { choices.choose(&Beginning::OTHERS) } else { Beginning::Plain };
+        Operation { client, pause_percent, level, beginning, steps, ending }
     }
 
     fn step(&mut self, choices: &mut Choices) -> Step {
@@ -90,7 +115,7 @@ impl Drawer {
         let step = match recent {
             Some(step) if choices.percent(25) => step.clone(),
             _ if choices.percent(self.phase.plain_percent) => Kind::Transactions.draw(&mut self.generators, choices),
-            _ => choices.choose(&self.phase.kinds).draw(&mut self.generators, choices),
+            _ => self.phase.step(&mut self.generators, choices),
         };
         let is_large = |step: &Step| step.kind() == Kind::Large;
         let large_steps = self.earlier.iter().rev().take(WINDOW_STEPS).filter(|step| is_large(step)).count();

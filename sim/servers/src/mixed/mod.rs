@@ -12,6 +12,7 @@
 //! [`versions`]. So the judges need nothing but the answers that clients get, and the workload knows its system only as a
 //! [`Database`].
 
+mod causes;
 mod database;
 mod draw;
 mod history;
@@ -26,7 +27,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-pub(super) use database::{Client, Connecting, Database, Failure, Request};
+pub(super) use causes::{AFTERMATH_NS, Cause, Causes, of as causes_of};
+pub(super) use database::{Client, Connecting, Database, Failure, PATIENCE, Request};
 pub(super) use ingredients::Kind;
 pub(super) use work::{Shape, Work};
 
@@ -42,6 +44,14 @@ pub(super) struct Mix<'d> {
     history: RefCell<History>,
     ingredients: ingredients::Shared,
     last_number: Cell<i64>,
+}
+
+/// What a client does after its last operation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Then {
+    Leave,
+    /// It keeps its session for further operations.
+    Stay,
 }
 
 impl<'d> Mix<'d> {
@@ -64,23 +74,29 @@ impl<'d> Mix<'d> {
         Ok(())
     }
 
-    /// Runs all operations, spread over `duration`. All clients keep to one timetable, so a burst is one for all of them.
-    pub async fn run(&self, duration: Duration) {
-        let clients = self.shape.clients;
-        let operations = &self.work.operations;
+    /// A session for each client. It connects at its first operation.
+    pub fn sessions(&self) -> Vec<Session<'_, 'd>> {
+        (1..=self.shape.clients).map(|number| Session::new(self, number, None)).collect()
+    }
+
+    /// Runs operations, spread over `duration`. All clients keep to one timetable, so a burst is one for all of them.
+    pub async fn run(&self, sessions: &mut [Session<'_, 'd>], work: &Work, duration: Duration, then: Then) {
         let begun_ns = self.database.now_ns();
-        let timetable = self.work.timetable(duration);
-        let run_client = async |client: u8| {
-            let mut session = Session::new(self, client + 1, None);
-            for (operation, due) in operations.iter().zip(&timetable).filter(|(it, _)| it.client % clients == client) {
-                let elapsed = Duration::from_nanos(self.database.now_ns() - begun_ns);
-                self.database.sleep(due.saturating_sub(elapsed)).await;
-                // The session has judged the failure, and the client goes on with its next operation.
-                drop(session.perform(operation).await);
+        let timetable = work.timetable(duration);
+        let run_client = async |session: &mut Session<'_, 'd>| {
+            for (operation, due) in work.operations.iter().zip(&timetable) {
+                if operation.client % self.shape.clients + 1 == session.number {
+                    let elapsed = Duration::from_nanos(self.database.now_ns() - begun_ns);
+                    self.database.sleep(due.saturating_sub(elapsed)).await;
+                    // The session has judged the failure, and the client goes on with its next operation.
+                    drop(session.perform(operation).await);
+                }
             }
-            session.disconnect();
+            if then == Then::Leave {
+                session.disconnect();
+            }
         };
-        join_all((0..clients).map(run_client)).await;
+        join_all(sessions.iter_mut().map(run_client)).await;
     }
 
     /// Writes and reads lists through a client. That must succeed soon after the last fault.

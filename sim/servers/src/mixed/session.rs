@@ -1,18 +1,18 @@
 //! A client of the mixed workload. It runs operations, judges their errors, and tracks what its open transaction has done.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use checkers::history::{Micro, Outcome};
 use engine::sql::SqlState;
 use engine_postgres::driver::TextResult;
 
+use super::causes::{self, AFTERMATH_NS, Cause, Since};
 use super::history::{List, Snapshot};
 use super::ingredients::{Ids, Kind, OfSession, OfTransaction, Step};
 use super::work::{Ending, Level, Operation};
-use super::{Client, Failure, Mix, Request};
-
-/// The errors that other clients can always cause.
-const CONFLICTS: [SqlState; 2] = [SqlState::SERIALIZATION_FAILURE, SqlState::DEADLOCK_DETECTED];
+use super::{Client, Failure, Mix, PATIENCE, Request};
 
 pub struct Session<'m, 'd> {
     pub mix: &'m Mix<'d>,
@@ -28,10 +28,17 @@ pub struct Session<'m, 'd> {
     pub errors: &'static [SqlState],
     /// Whether the running operation has tried to change anything.
     pub has_written: bool,
+    /// The keys of the lists that the running operation has tried to append to. `None` if it has steps that are not plain.
+    plain_appends: Option<BTreeSet<u64>>,
+    /// What it is doing that can make others fail.
+    actions: Vec<Cause>,
+    /// When it has sent its last request that got an answer.
+    answered_ns: u64,
 }
 
 struct Transaction {
     level: Level,
+    begun_ns: u64,
     /// READ COMMITTED does not use it.
     snapshot: Snapshot,
     /// The effects at BEGIN, and at each savepoint.
@@ -78,6 +85,9 @@ impl<'m, 'd> Session<'m, 'd> {
             kind: Kind::Transactions,
             errors: &[],
             has_written: false,
+            plain_appends: None,
+            actions: Vec::new(),
+            answered_ns: mix.database.now_ns(),
         }
     }
 
@@ -97,6 +107,31 @@ impl<'m, 'd> Session<'m, 'd> {
 
     pub async fn perform(&mut self, operation: &Operation) -> Result<(), Failure> {
         self.has_written = false;
+        self.plain_appends = operation.steps.iter().all(Step::is_plain).then(BTreeSet::new);
+        self.act_as(&[Cause::Operation], async |session| session.finish(operation).await).await
+    }
+
+    /// Does something that can make other clients fail.
+    pub async fn act_as<T>(
+        &mut self,
+        causes: &[Cause],
+        action: impl AsyncFnOnce(&mut Self) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let database = self.mix.database;
+        for cause in causes {
+            database.causes().begin_action(*cause);
+        }
+        self.actions.extend(causes);
+        let result = action(self).await;
+        let aftermath_ns = if outcome_of(&result) == Outcome::Unknown { AFTERMATH_NS } else { 0 };
+        for cause in self.actions.drain(self.actions.len() - causes.len()..) {
+            database.causes().end_action(cause, database.now_ns() + aftermath_ns);
+        }
+        result
+    }
+
+    /// Runs an operation, and leaves no transaction open.
+    async fn finish(&mut self, operation: &Operation) -> Result<(), Failure> {
         let mut result = self.attempt(operation).await;
         if operation.ending == Ending::Disconnect {
             self.disconnect();
@@ -118,10 +153,10 @@ impl<'m, 'd> Session<'m, 'd> {
         }
         self.take(&Step::CHECK_SESSION).await?;
         if let Some(level) = operation.level {
-            let snapshot = self.view().snapshot;
-            self.transaction =
-                Some(Transaction { level, snapshot, savepoints: vec![self.effects.clone()], ids: Ids::default() });
-            self.exchange(Request::Query(&format!("BEGIN ISOLATION LEVEL {}", level.sql()))).await?;
+            let (snapshot, begun_ns) = (self.view().snapshot, self.mix.database.now_ns());
+            let savepoints = vec![self.effects.clone()];
+            self.transaction = Some(Transaction { level, begun_ns, snapshot, savepoints, ids: Ids::default() });
+            self.exchange(Request::Query(&operation.beginning.sql(level))).await?;
         }
         // What a step has done is at stake until its transaction ends.
         let mut active = BTreeMap::new();
@@ -146,7 +181,8 @@ impl<'m, 'd> Session<'m, 'd> {
     }
 
     pub async fn connect(&mut self) -> Result<(), Failure> {
-        *self = Self::new(self.mix, self.number, None);
+        let (plain_appends, actions) = (self.plain_appends.take(), std::mem::take(&mut self.actions));
+        *self = Self { plain_appends, actions, ..Self::new(self.mix, self.number, None) };
         let mut settings = vec![("application_name", format!("c{}", self.number))];
         if self.mix.work.has_lockless_clients && self.number.is_multiple_of(2) {
             settings.push(("implicit_locks", "off".into()));
@@ -156,7 +192,7 @@ impl<'m, 'd> Session<'m, 'd> {
             settings.push(("enable_seqscan", "off".into()));
         }
         let client = self.mix.database.connect(self.number, settings).await;
-        self.client = Some(client.inspect_err(|failure| self.judge_failure("its login", failure))?);
+        self.client = Some(client.inspect_err(|failure| self.judge_failure("its login", self.answered_ns, failure))?);
         Ok(())
     }
 
@@ -193,13 +229,26 @@ impl<'m, 'd> Session<'m, 'd> {
     }
 
     async fn exchange(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
-        let client = self.client.as_mut().ok_or(Failure::Lost)?;
+        if self.client.is_none() {
+            return Err(Failure::Lost);
+        }
+        let causes = match &self.plain_appends {
+            _ if self.transaction.is_some() && !matches!(request, Request::Query("COMMIT")) => Vec::new(),
+            Some(keys) => keys.iter().copied().map(Cause::Append).collect(),
+            None => vec![Cause::Commit],
+        };
+        self.act_as(&causes, async |session| session.await_answer(request).await).await
+    }
+
+    async fn await_answer(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
+        let (client, sent_ns) = (self.client.as_mut().expect("it is connected"), self.mix.database.now_ns());
         self.mix.database.note(format!("c{}: {request}", self.number));
         let result = client.send(request).await;
         match &result {
             Ok(result) => self.note(&format!("gets {}", result.tag)),
-            Err(failure) => self.judge_failure(&request.to_string(), failure),
+            Err(failure) => self.judge_failure(&request.to_string(), sent_ns, failure),
         }
+        self.answered_ns = sent_ns;
         if result.as_ref().is_err_and(Failure::ends_connection)
             && let Some(client) = self.take_client()
         {
@@ -218,17 +267,54 @@ impl<'m, 'd> Session<'m, 'd> {
         self.query(sql).await.map(drop).inspect_err(|_| self.disconnect())
     }
 
-    fn judge_failure(&self, request: &str, failure: &Failure) {
+    fn judge_failure(&self, request: &str, sent_ns: u64, failure: &Failure) {
         self.note(&format!("gets {failure}"));
-        let Some(state) = failure.state() else { return };
-        let is_explained = CONFLICTS.contains(&state)
-            || self.errors.contains(&state)
-            || self.mix.work.kinds().any(|kind| kind.side_effects().contains(&state))
-            || self.mix.database.excuses(state);
         self.mix.database.compared("errors");
-        if !is_explained {
-            let message = format!("c{} has got an error that no fault explains: {failure}, for {request}", self.number);
-            self.mix.database.fail("errors", state.code(), message);
+        if !self.has_cause(failure.state(), sent_ns) {
+            let message = format!("c{} has got an error that nothing explains: {failure}, for {request}", self.number);
+            self.mix.database.fail(
+                "errors",
+                failure.state().as_ref().map_or("no-answer", |state| state.code()),
+                message,
+            );
+        }
+    }
+
+    /// Whether a request that was sent at this time may get this error, or no answer.
+    fn has_cause(&self, state: Option<SqlState>, sent_ns: u64) -> bool {
+        let database = self.mix.database;
+        let taken = Duration::from_nanos(database.now_ns() - sent_ns);
+        let was_at_work = |cause, since_ns| database.causes().was_at_work(cause, since_ns, &self.actions);
+        match state {
+            Some(state) if self.errors.contains(&state) || self.ingredients.limits.explain(state, taken) => {
+                return true;
+            }
+            Some(SqlState::SNAPSHOT_TOO_OLD) if !database.has_collected() && !database.has_wrong_clocks() => {
+                return false;
+            }
+            // Its wait for the locks of others has no bound.
+            None if taken >= PATIENCE && was_at_work(Cause::Operation, sent_ns) => return true,
+            _ => {}
+        }
+        let (causes, since) = causes::of(state);
+        let since_ns = match since {
+            Since::Request => sent_ns,
+            Since::Transaction => self.transaction.as_ref().map_or(sent_ns, |transaction| transaction.begun_ns),
+            Since::LastAnswer => self.answered_ns,
+        };
+        let was_appended = |keys| database.causes().was_appended(keys, since_ns, &self.actions);
+        causes.iter().any(|cause| was_at_work(*cause, since_ns))
+            || causes.contains(&Cause::Commit) && self.contended_lists().is_some_and(was_appended)
+    }
+
+    /// The keys of the lists to which another client's append can be a conflict. A lock can grow to the rows between two keys.
+    fn contended_lists(&self) -> Option<RangeInclusive<u64>> {
+        // A constraint ties different rows together.
+        let conflicts_only_by_rows = matches!(self.level(), Some(Level::ReadCommitted | Level::RepeatableRead))
+            && !self.mix.work.has(Kind::Schema);
+        match self.plain_appends.as_ref().filter(|_| conflicts_only_by_rows) {
+            Some(keys) => Some(*keys.first()?..=*keys.last()?),
+            None => Some(0..=u64::MAX),
         }
     }
 
@@ -361,7 +447,10 @@ impl<'m, 'd> Session<'m, 'd> {
         let view = self.view();
         let begun_ns = self.mix.database.now_ns();
         self.has_written = true;
-        self.effects.appends.extend(keys.map(|key| (key, element)));
+        for key in keys {
+            self.effects.appends.push((key, element));
+            self.plain_appends.as_mut().map(|appends| appends.insert(key));
+        }
         let result = statement(self).await;
         let mut before = result.as_ref().cloned().unwrap_or_default();
         for (key, list) in &mut before {

@@ -26,6 +26,7 @@ pub enum Subject {
     Notifications,
     AdvisoryLock,
     Generated,
+    OtherGenerated,
 }
 
 impl Subject {

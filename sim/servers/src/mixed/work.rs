@@ -43,6 +43,8 @@ pub struct Operation {
     pub(super) pause_percent: u8,
     /// Without a level, there is no BEGIN.
     pub(super) level: Option<Level>,
+    #[serde(default)]
+    pub(super) beginning: Beginning,
     pub(super) steps: Vec<Step>,
     pub(super) ending: Ending,
 }
@@ -62,6 +64,30 @@ pub enum Ending {
     Rollback,
     /// The client leaves without a word, and connects again for its next operation.
     Disconnect,
+}
+
+/// How a transaction gets its level.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Beginning {
+    #[default]
+    Plain,
+    SetTransaction,
+    Setting,
+}
+
+impl Beginning {
+    pub const OTHERS: [Self; 2] = [Self::SetTransaction, Self::Setting];
+
+    pub fn sql(self, level: Level) -> String {
+        let (level, other) =
+            (level.sql(), if level == Level::ReadCommitted { "SERIALIZABLE" } else { "READ COMMITTED" });
+        match self {
+            Self::Plain => format!("BEGIN ISOLATION LEVEL {level}"),
+            Self::SetTransaction => format!("BEGIN ISOLATION LEVEL {other}; SET TRANSACTION ISOLATION LEVEL {level}"),
+            Self::Setting => format!("START TRANSACTION; SET transaction_isolation = '{level}'"),
+        }
+    }
 }
 
 /// The random choices of one operation.
@@ -201,6 +227,13 @@ impl Operation {
     /// A step by itself, in a transaction only if it needs one.
     pub(super) fn of(step: Step) -> Self {
         let level = (step.place() == Place::Inside).then_some(Level::ReadCommitted);
-        Self { client: 0, pause_percent: 0, level, steps: vec![step], ending: Ending::Commit }
+        Self {
+            client: 0,
+            pause_percent: 0,
+            level,
+            beginning: Beginning::Plain,
+            steps: vec![step],
+            ending: Ending::Commit,
+        }
     }
 }

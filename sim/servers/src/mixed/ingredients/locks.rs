@@ -12,7 +12,7 @@ use crate::mixed::lists::{Read, Rows, Table};
 use crate::mixed::session::Session;
 use crate::mixed::versions::Subject;
 use crate::mixed::work::{Choices, Level};
-use crate::mixed::{Failure, Mix};
+use crate::mixed::{Cause, Failure, Mix};
 
 const ROW_LOCKS: [&str; 4] = [" FOR UPDATE", " FOR SHARE", " FOR NO KEY UPDATE", " FOR UPDATE NOWAIT"];
 
@@ -60,8 +60,6 @@ pub type LastOwnership = Cell<u64>;
 
 impl Ingredient for Action {
     type Generator = ();
-
-    const SIDE_EFFECTS: &[SqlState] = &[SqlState::QUERY_CANCELED, SqlState::ADMIN_SHUTDOWN];
 
     fn setup(_: &Mix<'_>) -> Vec<String> {
         vec![Subject::AdvisoryLock.setup()]
@@ -134,15 +132,14 @@ impl Ingredient for Action {
             // After a failure, nobody knows whether the session has the lock.
             Self::Own { releases } => own(session, releases).await.inspect_err(|_| session.disconnect())?,
             Self::Cancel => {
-                session
-                    .query("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()")
-                    .await?;
+                let sql = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()";
+                session.act_as(&[Cause::Cancellation], async |session| session.query(sql).await).await?;
             }
             Self::Terminate { client } => {
                 let name = format!("c{}", 1 + client % session.mix.shape.clients);
                 let sql =
                     format!("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '{name}'");
-                session.query(&sql).await?;
+                session.act_as(&[Cause::Termination], async |session| session.query(&sql).await).await?;
             }
             Self::TakeAll => {
                 session.query("LOCK TABLE lists, moving, versions").await?;

@@ -30,9 +30,6 @@ pub(super) use schema::VIOLATIONS;
 
 /// What one feature does in a step, and how the answers are judged.
 trait Ingredient: Sized {
-    /// The errors that it can cause in any step of any client.
-    const SIDE_EFFECTS: &[SqlState] = &[];
-
     /// How often it is drawn, compared with the others of a mix.
     const WEIGHT: usize = 4;
 
@@ -88,6 +85,7 @@ pub struct Shared {
 pub struct OfSession {
     listener: Option<notifications::Listener>,
     ownership: Option<locks::Ownership>,
+    pub limits: settings::Limits,
 }
 
 /// What they remember of a session, and a rollback undoes. The default claims nothing, as is needed after a commit in doubt.
@@ -103,6 +101,11 @@ impl OfTransaction {
         self.cursor.take_if(|cursor| !cursor.is_held);
         self.settings.local.clear();
     }
+}
+
+/// An action that is no enum has one variant.
+fn is_same_variant<T>(one: &T, other: &T) -> bool {
+    std::mem::discriminant(one) == std::mem::discriminant(other)
 }
 
 macro_rules! ingredients {
@@ -125,10 +128,6 @@ macro_rules! ingredients {
                 match self { $(Self::$kind => stringify!($module),)* }
             }
 
-            pub(super) fn side_effects(self) -> &'static [SqlState] {
-                match self { $(Self::$kind => $module::Action::SIDE_EFFECTS,)* }
-            }
-
             pub(super) fn weight(self) -> usize {
                 match self { $(Self::$kind => $module::Action::WEIGHT,)* }
             }
@@ -149,6 +148,14 @@ macro_rules! ingredients {
         impl Step {
             pub(super) fn kind(&self) -> Kind {
                 match self { $(Self::$kind(_) => Kind::$kind,)* }
+            }
+
+            /// Whether both are the same action of the same ingredient, perhaps with other values.
+            pub(super) fn has_variant_of(&self, other: &Self) -> bool {
+                match (self, other) {
+                    $((Self::$kind(one), Self::$kind(other)) => is_same_variant(one, other),)*
+                    _ => false,
+                }
             }
 
             pub(super) fn place(&self) -> Place {
@@ -188,6 +195,11 @@ ingredients! {
 }
 
 impl Step {
+    /// Whether the step only reads lists, or appends to them.
+    pub(super) fn is_plain(&self) -> bool {
+        matches!(self, Self::Transactions(_) | Self::Backups(_) | Self::Cursors(_))
+    }
+
     /// Checks that a session still has its settings and its temporary table. It sends nothing if there are none.
     pub(super) const CHECK_SESSION: Self = Self::Settings(settings::Action::Check);
 

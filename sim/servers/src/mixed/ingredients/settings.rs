@@ -4,6 +4,7 @@
 //! change none of their results.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
@@ -51,12 +52,25 @@ pub struct Known {
     pub local: BTreeMap<String, String>,
 }
 
+/// The limits that a session has ever tried to set.
+#[derive(Default)]
+pub struct Limits(Vec<&'static str>);
+
+impl Limits {
+    /// Whether one of them explains the error of a request that has taken so long. The clock of a node may be a tenth fast.
+    pub fn explain(&self, state: SqlState, taken: Duration) -> bool {
+        match state {
+            SqlState::OUT_OF_MEMORY => self.0.contains(&"work_mem"),
+            SqlState::LOCK_NOT_AVAILABLE => self.0.contains(&"lock_timeout") && taken.as_millis() >= 27,
+            SqlState::QUERY_CANCELED => self.0.contains(&"statement_timeout") && taken.as_millis() >= 54,
+            _ => false,
+        }
+    }
+}
+
 impl Ingredient for Action {
     /// The few settings of a run, so that each is set several times.
     type Generator = Vec<u8>;
-
-    const SIDE_EFFECTS: &[SqlState] =
-        &[SqlState::QUERY_CANCELED, SqlState::LOCK_NOT_AVAILABLE, SqlState::OUT_OF_MEMORY];
 
     fn draw(settings: &mut Self::Generator, choices: &mut Choices) -> Self {
         if settings.len() < 3 {
@@ -90,6 +104,9 @@ impl Ingredient for Action {
             Self::Set { setting, value, is_local, by_function } => {
                 let (name, values) = SETTINGS[usize::from(setting) % SETTINGS.len()];
                 let value = values[usize::from(value) % values.len()];
+                if value == values[0] {
+                    session.ingredients.limits.0.push(name);
+                }
                 let sql = if by_function {
                     format!("SELECT set_config('{name}', '{value}', {is_local})")
                 } else {
