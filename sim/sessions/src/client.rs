@@ -20,6 +20,7 @@ use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
+use super::witness::{self, Exchange};
 use super::{CHECKER, SPLIT};
 use sim_hardware::draw::{Dice, below, chance};
 
@@ -301,18 +302,11 @@ impl Client {
                 Backend::Error(fields) => self.error = Some(fields.clone()),
                 _ => {}
             }
-            match (Said::of(message), answer.last_mut()) {
-                (Some(Said::Data(more)), Some(Said::Data(data))) => data.extend(more),
-                // A warning comes before the rows of its statement, or behind them if they are streamed.
-                (Some(warning @ Said::Warning(_)), _) => {
-                    let rows = answer.iter().rev().take_while(|said| matches!(said, Said::Row(_))).count();
-                    answer.insert(answer.len() - rows, warning);
-                }
-                (said, _) => answer.extend(said),
-            }
+            Said::add(message, &mut answer);
         }
         assert!(self.received.is_empty(), "the server sends whole messages before it waits");
         answer.extend(self.has_ended.then_some(Said::End));
+        witness::note(|| Exchange { client: self.id, sent: Bytes::copy_from_slice(bytes), answer: answer.clone() });
         self.machine.record_lazily(&[bytes, &self.exchange.1], || {
             let [sent, answer] = self.shown_exchange();
             format!("client {} says {sent} and gets {answer}", self.id)

@@ -10,6 +10,8 @@ mod maintenance;
 mod node;
 mod said;
 mod scene;
+#[doc(hidden)]
+pub mod witness;
 
 use std::rc::Rc;
 

@@ -50,6 +50,19 @@ impl Said {
         Self::Row(values.into_iter().map(|value| Some(value.to_string().into())).collect())
     }
 
+    /// Adds a message to an answer, in a form that does not depend on how the server buffers.
+    pub fn add(message: Backend, answer: &mut Vec<Self>) {
+        match (Self::of(message), answer.last_mut()) {
+            (Some(Self::Data(more)), Some(Self::Data(data))) => data.extend(more),
+            // A warning comes before the rows of its statement, or behind them if they are streamed.
+            (Some(warning @ Self::Warning(_)), _) => {
+                let rows = answer.iter().rev().take_while(|said| matches!(said, Self::Row(_))).count();
+                answer.insert(answer.len() - rows, warning);
+            }
+            (said, _) => answer.extend(said),
+        }
+    }
+
     /// `None` for a message that only confirms another one, or that the client keeps for later questions.
     pub fn of(message: Backend) -> Option<Self> {
         let state = |fields: &Fields| fields.get(b'C').unwrap_or_default().to_owned();

@@ -14,6 +14,7 @@ mod kept_digests;
 mod live_view;
 mod long_queries;
 mod manual;
+mod models;
 mod on_postgres;
 mod plants;
 mod program;
