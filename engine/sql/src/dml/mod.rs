@@ -32,6 +32,7 @@ use crate::locking::{await_removal, claim_row};
 use crate::memory::Reservation;
 use crate::schema::keys::RowKey;
 use crate::schema::{Event, Row, Table};
+use crate::settings::allowance::check_cancelled;
 use crate::types::Value;
 use engine_mvcc::{Past, Read, Transaction};
 
@@ -292,6 +293,8 @@ fn conflicting(
     row: &Row,
     txn: &dyn Transaction,
 ) -> Result<Option<(RowKey, Row)>> {
+    // Each write looks for a cancellation, but none may follow.
+    check_cancelled(txn.cancelled())?;
     let meant = |key: Option<usize>| conflict.keys.is_empty() || conflict.keys.contains(&key);
     // DO NOTHING keeps no lock on a row that exists, so that FOR UPDATE can follow without a deadlock.
     let is_left_alone = |key: &[u8]| -> Result<bool> {
