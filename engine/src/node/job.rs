@@ -300,7 +300,10 @@ impl Job {
         let is_too_long = failure.is(SqlState::QUERY_CANCELED)
             && meter.is_some_and(|meter| at_once < max_steps || meter.is_over_limit());
         let needs_files = failure.is(SqlState::DISK_FULL) && no_files.were_wanted.get();
-        if !is_too_long && !needs_files {
+        // Only a job passes its rows on as they come.
+        let has_many_rows =
+            failure.is(SqlState::OUT_OF_MEMORY) && gateway.makes_jobs() && self.statement.statement().is_read_only();
+        if !is_too_long && !needs_files && !has_many_rows {
             return Some(result);
         }
         let mut claims = self.place.txn().claims()?;
