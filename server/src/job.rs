@@ -7,7 +7,7 @@ use engine::mvcc::StoreWorkers;
 use engine::node::{self, Replica, TemporaryFiles};
 use engine::sql::executor::Spill as _;
 use engine::sql::memory::MemoryBudget;
-use engine::sql::{self, Output, SqlState};
+use engine::sql::{self, Output, SessionId, SqlState};
 use tokio::sync::mpsc::{Sender, WeakUnboundedSender};
 
 use crate::hub::Message;
@@ -27,6 +27,10 @@ impl Job {
     /// Runs the statement to its end, and returns all its rows with the reply. It never waits for a task.
     pub fn run(self) {
         Self { parts: None, ..self }.stream(None);
+    }
+
+    pub fn session(&self) -> SessionId {
+        SessionId(self.statement.client())
     }
 
     /// The memory that all sessions of its node share.

@@ -57,7 +57,7 @@ impl<'a> Jobs<'a> {
             });
             return;
         };
-        let meter = self.world.costs.meter(job.memory());
+        let meter = self.world.costs.meter(job.memory(), job.session());
         let job = Rc::new(RefCell::new(Running::new(job, self.world.new_dice())));
         let mut running = self.running.borrow_mut();
         running.retain(|other| Rc::strong_count(other) > 1);

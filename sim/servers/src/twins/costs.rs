@@ -5,6 +5,7 @@
 
 use std::cell::Cell;
 
+use engine::sql::SessionId;
 use engine::sql::memory::MemoryBudget;
 use sim_core::verdict::Verdict;
 use sim_hardware::heap;
@@ -68,7 +69,7 @@ impl Work {
     }
 }
 
-/// The work of all jobs of a run, and the worst that they have done since it was last judged.
+/// The work of the clients' jobs, and the worst that any job has done since it was last judged.
 #[derive(Default)]
 pub struct Costs {
     work: Cell<Work>,
@@ -83,18 +84,23 @@ impl Costs {
     }
 
     /// A job begins.
-    pub fn meter(&self, budget: MemoryBudget) -> Meter {
-        self.work.update(|work| Work { jobs: work.jobs + 1, ..work });
-        Meter { budget, first_bytes: heap::usage().bytes, least_counted: usize::MAX }
+    pub fn meter(&self, budget: MemoryBudget, session: SessionId) -> Meter {
+        // A node computes statistics and builds indexes in the last slot, whether or not a client has cancelled.
+        let is_of_client = session.slot() != SessionId::MAX_SLOT;
+        self.work.update(|work| Work { jobs: work.jobs + u64::from(is_of_client), ..work });
+        Meter { budget, is_of_client, first_bytes: heap::usage().bytes, least_counted: usize::MAX, last: (0, 0) }
     }
 }
 
 /// Follows one job.
 pub struct Meter {
     budget: MemoryBudget,
+    is_of_client: bool,
     first_bytes: isize,
     /// After any step so far. That includes the fixed amount which a job reserves for buffers that are small here.
     least_counted: usize,
+    /// The bytes that were allocated and counted after the last step.
+    last: (isize, isize),
 }
 
 fn excess((allocated, counted): (isize, isize)) -> isize {
@@ -102,18 +108,20 @@ fn excess((allocated, counted): (isize, isize)) -> isize {
 }
 
 impl Meter {
-    /// Lets the job take a step. `step` returns `None` if the job has ended, and so has given its reservations back.
+    /// Lets the job take a step. `step` returns `None` if the job has ended.
     pub fn measure<T>(&mut self, costs: &Costs, step: impl FnOnce() -> Option<T>) -> Option<T> {
         let before = heap::usage();
         let stop = step();
         let (after, used) = (heap::usage(), self.budget.used());
         self.least_counted = self.least_counted.min(used);
         let memory = (after.bytes - self.first_bytes, (used - self.least_counted).cast_signed());
-        if stop.is_some() && excess(memory) > excess(costs.memory.get()) {
-            costs.memory.set(memory);
+        // At its last stop, a job has given its reservations back, and the connection has not yet taken the transaction over.
+        let earlier = std::mem::replace(&mut self.last, memory);
+        if stop.is_some() && excess(earlier) > excess(costs.memory.get()) {
+            costs.memory.set(earlier);
         }
         costs.longest_step.update(|longest| longest.max(after.allocations - before.allocations));
-        costs.work.update(|work| Work { steps: work.steps + 1, ..work });
+        costs.work.update(|work| Work { steps: work.steps + u64::from(self.is_of_client), ..work });
         stop
     }
 }

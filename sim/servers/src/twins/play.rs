@@ -92,7 +92,11 @@ async fn compare(world: &Rc<World>, scenario: &Scenario, expected: &[Expected]) 
     // The faults that have not begun when the program ends would meet nothing.
     match select(program, std::pin::pin!(run::disturb(world))).await {
         Either::Left((result, _)) => result,
-        Either::Right(((), program)) => program.await,
+        Either::Right(((), program)) => {
+            // Jobs and chores are held no longer than the faults last, so that each statement can be required to end.
+            world.is_disturbed.set(false);
+            program.await
+        }
     }
 }
 

@@ -101,10 +101,21 @@ impl Case<'_> {
         self.host.world.causes.was_at_work(cause, 0, &[])
     }
 
+    fn gateway_leads(&self) -> bool {
+        let latest = self.host.world.members().iter().map(|machine| machine.led_at.get()).max();
+        latest == Some(self.host.gateways[self.session].led_at.get())
+    }
+
     fn waiters_before(&self) -> usize {
         let before = self.expected.iter().nth_back(1);
         before.map_or(0, |before| before.answers.iter().filter(|answer| **answer == Answer::Waits).count())
     }
+}
+
+/// Whether a line of a reply is the tag of a statement that changes something.
+fn is_write(line: &str) -> bool {
+    let tags = ["INSERT", "UPDATE", "DELETE", "MERGE", "TRUNCATE", "CREATE", "ALTER", "DROP", "GRANT", "REVOKE"];
+    tags.iter().any(|tag| line.starts_with(tag))
 }
 
 fn has_escalated() -> bool {
@@ -141,6 +152,19 @@ static RULES: &[Rule] = &[
             *case.kind == Kind::Notifications && case.host.world.members().len() > 1 && plain.starts_with(ours)
         },
     },
+    ends(
+        "query-on-a-follower",
+        "Outside of a transaction, a query on a follower waits for no lock on a table.",
+        |case| {
+            let is_query = case
+                .ours()
+                .reply()
+                .is_some_and(|reply| reply.status == 'I' && !reply.results.iter().any(|line| is_write(line)));
+            let asks_for_locks =
+                ["FOR UPDATE", "SHARE", "KEY UPDATE", "advisory"].iter().any(|words| case.statement().contains(words));
+            *case.kind == Kind::MissingWait && is_query && !asks_for_locks && !case.gateway_leads()
+        },
+    ),
     ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
         case.waiters_before() > 1
     }),
@@ -155,6 +179,14 @@ static RULES: &[Rule] = &[
             let gateway = case.host.gateways[case.session].number;
             let is_elsewhere = case.sequences.holders.values().any(|holder| *holder != gateway);
             case.sequences.have_diverged || is_elsewhere && case.program_has("last_value")
+        },
+    ),
+    ends(
+        "truncate-by-deletes",
+        "TRUNCATE deletes the rows of a small table, which can conflict, and replaces a large one.",
+        |case| {
+            let has_conflict = [case.ours(), case.plain()].iter().any(|answer| answer.code() == Some("40001"));
+            has_conflict && case.statement().starts_with("TRUNCATE")
         },
     ),
     ends("escalated-lock", "An escalated lock covers rows that its transaction does not need.", |case| {
