@@ -84,8 +84,8 @@ struct Journal {
     /// Where the sequence stood before a call, unless that is where the call before has left it.
     seen: BTreeMap<usize, Position>,
     reservations: usize,
-    /// The error of the calls behind the recorded ones, once the host has found the sequence at its limit.
-    exhaustion: Option<Error>,
+    /// The errors of a `nextval` after so many calls, where the host has found the sequence at its limit.
+    exhaustions: BTreeMap<usize, Error>,
     run: Run,
 }
 
@@ -163,6 +163,7 @@ impl Journal {
             }
         }
         self.seen.retain(|&call, _| call <= calls);
+        self.exhaustions.retain(|&call, _| call <= calls);
     }
 
     /// Whether another session has set the sequence since the first value was drawn. A statement that has set it too keeps its values.
@@ -255,6 +256,9 @@ impl Inputs {
             {
                 journal.run.calls += 1;
                 value.first
+            } else if let Some(error) = journal.exhaustions.get(&journal.run.calls) {
+                // Also if the handler of an earlier run has set the sequence back since.
+                return Err(error.clone());
             } else {
                 if journal.len() > journal.run.calls {
                     journal.truncate(instance, (!statement.is_exposed).then_some(&*self.blocks));
@@ -263,7 +267,6 @@ impl Inputs {
                 journal = statement.journals.get_mut(&instance).expect("just inserted");
                 let drawn = if self.may_be_behind() { None } else { journal.draw(&sequence, &self.blocks) };
                 let Some(value) = drawn else {
-                    journal.exhaustion.clone().map_or(Ok(()), Err)?;
                     draws.wanted = Some(Wanted { sequence, position: None, used: journal.run.calls });
                     return Err(stop());
                 };
@@ -417,7 +420,7 @@ impl Inputs {
             let Some(journal) = statement.journals.get_mut(&wanted.sequence.instance) else { return };
             if let Some(position) = wanted.position {
                 journal.entries.push((journal.len(), Entry::Set(position)));
-                (journal.run.deferred, journal.exhaustion) = (None, None);
+                journal.run.deferred = None;
                 statement.sets += 1;
                 return;
             }
@@ -435,7 +438,7 @@ impl Inputs {
         self.draw(|draws| {
             match wanted.and_then(|wanted| draws.sequences.statement.journals.get_mut(&wanted.sequence.instance)) {
                 Some(journal) => {
-                    journal.exhaustion = Some(error);
+                    journal.exhaustions.insert(journal.len(), error);
                     Ok(())
                 }
                 None => Err(error),
