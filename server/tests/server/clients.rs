@@ -243,13 +243,14 @@ fn a_result_can_be_larger_than_the_memory_of_its_statement() {
         let client = with_numbers(&server).await;
         client.batch_execute("SET work_mem = '1MB'").await.unwrap();
         assert_all_pairs(client.query(PAIRS, &[]).await.unwrap().iter().map(|row| row.get(0)).collect());
-        let few_wide_rows = "SELECT repeat('x', 10000) || n FROM t";
-        assert_eq!(texts(&client, few_wide_rows).await.len(), 300);
         // In an implicit transaction, which commits after the last row.
         assert_eq!(texts(&client, &format!("CREATE TABLE u (n INTEGER); {PAIRS}")).await.len(), 90_000);
         let error = client.simple_query("SELECT 1 / (598 - a.n - b.n) FROM t a, t b").await.unwrap_err();
         assert_eq!(error.code(), Some(&SqlState::DIVISION_BY_ZERO));
         assert_eq!(texts(&client, "SELECT count(*) FROM u").await, ["0"]);
+        // This query has too little work to become a job for that reason.
+        client.batch_execute("SET work_mem = '64kB'").await.unwrap();
+        assert_eq!(texts(&client, "SELECT repeat('x', 1000) || n FROM t").await.len(), 300);
     });
 }
 
