@@ -12,6 +12,7 @@ use sql_programs::{Answer, Answers, Error, Kind, SESSIONS, Server, Step, differe
 use super::host::Host;
 use super::rules::{self, Case, Sequences, Then};
 use super::{Scenario, Twins, costs};
+use crate::environment::Interleaving;
 use crate::machines::World;
 use crate::mixed::Cause;
 use crate::run;
@@ -27,15 +28,22 @@ pub(super) struct Expected {
 }
 
 pub(super) fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
-    let (plain, own) = (scenario.cluster.plain(), scenario.clone());
+    let (plain, own) = (with_streams(scenario.cluster.plain()), scenario.clone());
     let (first, expected) = run::play(Twins::NAME, &plain, purpose, async move |world| transcribe(world, &own).await);
     let Some(expected) = expected else { return first };
-    let cluster = if scenario.is_frugal { costs::frugal(&scenario.cluster) } else { scenario.cluster.clone() };
+    let cluster =
+        if scenario.is_frugal { costs::frugal(&scenario.cluster) } else { with_streams(scenario.cluster.clone()) };
     let own = scenario.clone();
     let (mut second, _) =
         run::play(Twins::NAME, &cluster, purpose, async move |world| Box::pin(compare(world, &own, &expected)).await);
     second.report.cpu_us += first.report.cpu_us;
     second
+}
+
+/// Only an interleaved job passes its rows on as they come, as a real server's does. Otherwise `work_mem` would limit each result.
+fn with_streams(mut cluster: crate::Scenario) -> crate::Scenario {
+    cluster.environment.jobs.get_or_insert(Interleaving { held_ppm: 0 });
+    cluster
 }
 
 async fn start(world: &Rc<World>, scenario: &Scenario) -> Result<(Host, Server<Host>), Verdict> {
