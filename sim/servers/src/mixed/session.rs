@@ -204,6 +204,12 @@ impl<'m, 'd> Session<'m, 'd> {
         let client = self.client.take()?;
         self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
         self.note("disconnects");
+        // Its node now drops its temporary table, which changes the schema like any other DROP.
+        if self.mix.work.has(Kind::Settings) {
+            let database = self.mix.database;
+            database.causes().begin_action(Cause::Commit);
+            database.causes().end_action(Cause::Commit, database.now_ns() + AFTERMATH_NS / 4);
+        }
         Some(client)
     }
 
