@@ -88,7 +88,7 @@ impl Group {
     }
 
     #[inline(never)]
-    fn firing(&self, trigger: &Trigger, rows: &Pair) -> Firing {
+    fn firing(&self, trigger: &Trigger, rows: &Pair, depth: u16) -> Firing {
         let Triggers { table, shape, .. } = &*self.triggers;
         let (schema, name) = (table.schema_name(), table.bare_name());
         let texts = [
@@ -126,7 +126,7 @@ impl Group {
         let tables = trigger.transition_tables.iter().zip(&self.rows).filter_map(|(name, rows)| {
             Some(TransitionTable { name: name.clone()?, shape: Arc::clone(shape), rows: Arc::clone(rows) })
         });
-        Firing { table: table.id, variables, tables: tables.collect() }
+        Firing { table: table.id, variables, tables: tables.collect(), depth }
     }
 }
 
@@ -223,7 +223,8 @@ impl Writing<'_> {
         let Triggers { table, all, .. } = &*self.queue.groups[group].triggers;
         let Some(condition) = &all[trigger].condition else { return Ok(true) };
         let both = rows.clone().map(|row| row.unwrap_or_else(|| Value::nulls(table.columns.len()).collect())).concat();
-        Ok(executor::truth(condition, &both, &self.context())? == Some(true))
+        let context = self.context().within_triggers(self.is_in_actions.into());
+        Ok(executor::truth(condition, &both, &context)? == Some(true))
     }
 
     /// Puts the result of a trigger into the new row. Returns false if it is NULL.
@@ -233,7 +234,8 @@ impl Writing<'_> {
         match reaction {
             Reaction::Call(called) => {
                 let environment = self.environment.or_as(self.owner.as_deref());
-                let result = called.fire(group.firing(trigger, rows), self.txn, environment)?;
+                let depth = 1 + u16::from(self.is_in_actions && trigger.is_before);
+                let result = called.fire(group.firing(trigger, rows, depth), self.txn, environment)?;
                 let table = &group.triggers.table;
                 let places = rows[1].iter_mut().flatten().enumerate().filter(|(at, _)| !table.columns[*at].dropped);
                 for ((at, place), value) in places.zip(result.parts()) {

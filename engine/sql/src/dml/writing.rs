@@ -25,7 +25,7 @@ use crate::functions::Function;
 use crate::functions::environment::Environment;
 use crate::locking::{claim_row, claim_table, skip_row};
 use crate::memory::Reservation;
-use crate::schema::{Event, Index, Row, RowKey, Table};
+use crate::schema::{Event, Row, RowKey, Table};
 use crate::settings::Variables;
 use crate::settings::inputs::Ahead;
 use crate::types::{Dialect, Value};
@@ -44,7 +44,7 @@ pub(crate) struct Writing<'a> {
     /// Whether it belongs to a routine.
     pub is_nested: bool,
     /// Whether it has come to the actions of foreign keys.
-    is_in_actions: bool,
+    pub(super) is_in_actions: bool,
     pub(super) command: Command,
     /// For the bits of `command`.
     memory: Option<Reservation>,
@@ -388,8 +388,8 @@ impl<'a> Writing<'a> {
     }
 
     fn settle(&mut self) -> Result<()> {
-        self.is_in_actions = true;
         self.end_writes()?;
+        self.is_in_actions = true;
         References::settle(self)?;
         self.end_writes()?;
         self.fire_queued()
@@ -411,8 +411,7 @@ impl<'a> Writing<'a> {
 
 /// The lock for an update that assigns `columns`. It is stronger if a foreign key can refer to one of them.
 pub(super) fn update_mode(table: &Table, columns: &[usize]) -> Mode {
-    let is_plain = |index: &&Index| index.columns.iter().all(|by| !table.columns[by.column].dropped);
-    let unique = table.indexes.iter().filter(|index| index.unique).filter(is_plain).flat_map(|index| &index.columns);
+    let unique = table.referable_indexes().flat_map(|index| &index.columns);
     let assigns_key = unique.map(|by| &by.column).chain(&table.primary_key).any(|column| columns.contains(column));
     if assigns_key { Mode::FOR_UPDATE } else { Mode::FOR_NO_KEY_UPDATE }
 }

@@ -156,6 +156,13 @@ impl<'a> Context<'a> {
         self
     }
 
+    /// Adds to `pg_trigger_depth()`. It must follow [`Context::with_functions`].
+    #[must_use]
+    pub(crate) fn within_triggers(mut self, depth: u16) -> Self {
+        self.trigger_depth += depth;
+        self
+    }
+
     pub(crate) fn caller(&self) -> Caller<'a> {
         let mut caller = self.txn.map_or(Caller::PLANNER, |txn| Caller::new(txn, self.variables));
         caller.trigger_depth = self.trigger_depth;

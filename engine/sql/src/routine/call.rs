@@ -29,9 +29,8 @@ impl Interpreter for Programs {
                 called.skip(args, frame)
             }
             Task::Call(args) => called.in_frame(args, frame, |frame| called.run(self, frame, Firing::default())),
-            Task::Fire(firing) => {
-                called.in_frame(Vec::new(), frame, |frame| run.in_trigger(|| called.run(self, frame, firing)))
-            }
+            Task::Fire(firing) => called
+                .in_frame(Vec::new(), frame, |frame| run.in_trigger(firing.depth, || called.run(self, frame, firing))),
             Task::Check => called.in_frame(Vec::new(), frame, |frame| called.check_body(frame)).map(|()| Vec::new()),
         };
         results.map_err(|failure| match failure {

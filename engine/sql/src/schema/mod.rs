@@ -160,6 +160,12 @@ pub enum Action {
 }
 
 impl Table {
+    /// The unique indexes that a foreign key can refer to: those without an expression or a condition.
+    pub(crate) fn referable_indexes(&self) -> impl Iterator<Item = &Index> {
+        let is_plain = |index: &Index| index.columns.iter().all(|by| !self.columns[by.column].dropped);
+        self.indexes.iter().filter(move |index| index.unique && is_plain(index))
+    }
+
     /// A table without columns.
     pub fn new(name: &str, dialect: Dialect) -> Self {
         Self {

@@ -49,6 +49,9 @@ pub(crate) struct Firing {
     pub table: u32,
     pub variables: Vec<Variable>,
     pub tables: Vec<TransitionTable>,
+    /// What it adds to `pg_trigger_depth()`. In PostgreSQL the action of a foreign key is a trigger too, within which the BEFORE triggers
+    /// of the referring table run. Programs rely on that to tell a cascade from a direct DELETE.
+    pub depth: u16,
 }
 
 /// What a statement shares with all routines that it calls.
@@ -94,11 +97,11 @@ impl Run {
         self.triggers.load(Relaxed)
     }
 
-    /// Runs `work` with a trigger depth that is one higher.
-    pub fn in_trigger<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.triggers.fetch_add(1, Relaxed);
+    /// Runs `work` with a trigger depth that is so much higher.
+    pub fn in_trigger<T>(&self, depth: u16, work: impl FnOnce() -> T) -> T {
+        self.triggers.fetch_add(depth, Relaxed);
         let result = work();
-        self.triggers.fetch_sub(1, Relaxed);
+        self.triggers.fetch_sub(depth, Relaxed);
         result
     }
 
