@@ -113,7 +113,7 @@ pub(crate) fn lock_row(
     wait: Wait,
     caller: Caller<'_>,
 ) -> Result<bool, Failure> {
-    let key = table.row_key(key);
+    let (row_key, key) = (key, table.row_key(key));
     // As in PostgreSQL: another part of the statement has replaced this version of the row, so it cannot be locked any more.
     if txn.first_hidden_write(&key)?.is_some() {
         return Ok(false);
@@ -140,7 +140,26 @@ pub(crate) fn lock_row(
         claims.attempt.relocked.insert(Lock::new(&key[..], mode));
     }
     claims.validate(&key, mode);
+    drop(claims);
+    if mode == Mode::FOR_KEY_SHARE && txn.modes().0 != Isolation::ReadCommitted {
+        protect_unique_keys(txn, table, row_key)?;
+    }
     Ok(true)
+}
+
+/// FOR KEY SHARE tolerates a version of the row that is newer than the snapshot, but only with the same unique keys. A changed key has
+/// another index entry, so a validated read of each entry notices it.
+fn protect_unique_keys(txn: &dyn Transaction, table: &Table, key: &RowKey) -> Result<(), Failure> {
+    let mut indexes = table.referable_indexes().peekable();
+    if indexes.peek().is_none() {
+        return Ok(());
+    }
+    let Some(bytes) = txn.read(&table.row_key(key), Read::Data)? else { return Ok(()) };
+    let row = table.decode_row(&bytes)?;
+    for index in indexes {
+        txn.read(&table.index_entry(index, &row, key).0, Read::Constraint)?;
+    }
+    Ok(())
 }
 
 /// LOCK TABLE.
