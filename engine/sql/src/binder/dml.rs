@@ -50,6 +50,17 @@ impl Target {
         Cow::Owned(target)
     }
 
+    /// Without the checks and policies that call a volatile function, for a pass over rows that another pass checks.
+    pub fn without_effects(&self) -> Self {
+        let mut target = self.clone();
+        target.checks.retain(|check| !check.condition.has_effects());
+        let policies = target.policies.iter_mut().flat_map(|policies| policies.conditions_mut());
+        for condition in policies.filter(|condition| condition.has_effects()) {
+            *condition = Expr::Constant(true.into());
+        }
+        target
+    }
+
     pub fn has_before_row_trigger(&self, event: Event) -> bool {
         let mut all = self.triggers.iter().flat_map(|triggers| &triggers.all).map(|armed| &armed.trigger);
         all.any(|trigger| trigger.is_before && trigger.is_for_each_row && trigger.events.contains(&event))

@@ -343,16 +343,16 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
     let first_pass = parts.again();
     let has_two_passes = first_pass.is_some();
     if let Some(first_pass) = first_pass {
-        let mut seen = Seen::of(source, writing);
+        let (mut seen, unchecked) = (Seen::of(source, writing), target.without_effects());
         for rows in first_pass {
-            let changes = updates(update, rows?, &mut seen, &mut Vec::new(), writing)?;
+            let changes = updates(update, &unchecked, rows?, &mut seen, &mut Vec::new(), writing)?;
             remove_old(&target.table, &changes, writing.txn)?;
         }
     }
     let mut seen = Seen::of(source, writing);
     let mut count = 0;
     for rows in parts {
-        let changes = updates(update, rows?, &mut seen, &mut returned.written, writing)?;
+        let changes = updates(update, target, rows?, &mut seen, &mut returned.written, writing)?;
         count += changes.len();
         if !has_two_passes {
             remove_old(&target.table, &changes, writing.txn)?;
@@ -367,12 +367,13 @@ pub(crate) fn update(update: &Update, writing: &mut Writing<'_>) -> Result<Writt
 /// The changes for some source rows of an UPDATE. Appends to `written` what RETURNING reads.
 fn updates(
     update: &Update,
+    target: &Target,
     rows: Vec<Row>,
     seen: &mut Seen,
     written: &mut Vec<Row>,
     writing: &mut Writing<'_>,
 ) -> Result<Vec<Change>> {
-    let Update { target, columns, returning, .. } = update;
+    let Update { columns, returning, .. } = update;
     let width = target.table.columns.len();
     let mut changes = Vec::with_capacity(rows.len());
     for mut row in rows {
