@@ -205,7 +205,7 @@ impl<'m, 'd> Session<'m, 'd> {
         self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
         self.note("disconnects");
         // Its node now drops its temporary table, which changes the schema like any other DROP.
-        if self.mix.work.has(Kind::Settings) {
+        if self.ingredients.has_temporary_table {
             let database = self.mix.database;
             database.causes().begin_action(Cause::Commit);
             database.causes().end_action(Cause::Commit, database.now_ns() + AFTERMATH_NS / 4);

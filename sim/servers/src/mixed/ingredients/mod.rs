@@ -86,6 +86,8 @@ pub struct OfSession {
     listener: Option<notifications::Listener>,
     ownership: Option<locks::Ownership>,
     pub limits: settings::Limits,
+    /// Whether it has ever tried to create its temporary table.
+    pub has_temporary_table: bool,
 }
 
 /// What they remember of a session, and a rollback undoes. The default claims nothing, as is needed after a commit in doubt.
