@@ -56,7 +56,7 @@ mod tests {
         let mut unused: BTreeSet<_> = grammar.rules().collect();
         for number in 0..300 {
             let (plain, drawn) = Program::draw(&grammar, 0, number);
-            let (sized, drawn_sized) = SizedProgram::draw(&grammar, 0, number);
+            let (sized, drawn_sized) = SizedProgram::draw(&grammar, "sized", 0, number);
             for program in [plain, sized.setup(100), sized.work(100)] {
                 let script = program.to_string();
                 assert!(!script.contains(['@', '~']) && !script.contains("%TABLE"), "{script}");

@@ -15,9 +15,9 @@ pub struct SizedProgram {
 }
 
 impl SizedProgram {
-    /// `grammar` is that of [`SIZED_TEMPLATES`].
-    pub fn draw(grammar: &Grammar, seed: u64, number: u64) -> (Self, Statement<'_>) {
-        let drawn = Generator::new(grammar, seed, number).with_habits().statement("sized");
+    /// `grammar` is that of [`SIZED_TEMPLATES`], and `rule` is `sized` or `bulky`.
+    pub fn draw<'g>(grammar: &'g Grammar, rule: &str, seed: u64, number: u64) -> (Self, Statement<'g>) {
+        let drawn = Generator::new(grammar, seed, number).with_habits().statement(rule);
         let all = Program::of_statements(statements(&drawn.whole.sql).iter().map(String::as_str));
         let Program(mut setup) = all.expect("the templates have only valid steps");
         let at = setup.iter().position(|step| step.text == MEASURE).expect("each sized program has two parts");

@@ -37,10 +37,8 @@ impl Cancellation {
         step: &Step,
     ) -> Result<(Result<Answers, Error>, bool), Verdict> {
         let world = &host.world;
-        let sql = format!(
-            "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = {} AND state = 'active'",
-            server.pid(step.session)
-        );
+        let pid: u32 = server.pid(step.session).parse().expect("a process id is a number");
+        let sql = format!("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE pid = {pid} AND state = 'active'");
         let open = async {
             let mut operator = Connection::open(world, &host.gateways[step.session]).await?;
             // A handover holds back only new transactions, and waits for those with locks.
@@ -61,7 +59,7 @@ impl Cancellation {
             sleep(head_start + Duration::from_millis(self.after_ms.into())).await;
             // Under faults, an operator can fail like any client. Then nothing is demanded.
             let mut operator = operator.ok()?;
-            let work = (operator.query(&sql).await.ok()? == ["t"]).then(|| world.costs.work());
+            let work = (operator.query(&sql).await.ok()? == ["t"]).then(|| world.costs.work(pid));
             drop(operator.query("ROLLBACK").await);
             work
         };
@@ -71,7 +69,7 @@ impl Cancellation {
         };
         let (answers, before, ()) = join3(play, cancel, transfer).await;
         let Some(before) = before else { return Ok((answers, false)) };
-        let Work { jobs, steps } = world.costs.work().since(before);
+        let Work { jobs, steps } = world.costs.work(pid).since(before);
         world.record.note(format!("the statement was cancelled, and has taken {steps} further steps"));
         world.record.compared("cancellations", 1);
         let reply = answers.as_ref().ok().and_then(|answers| answers[step.session].reply());

@@ -3,7 +3,8 @@
 //! The allocator counts for a whole thread. So only a *frugal* cluster is judged: a single node, whose uncounted buffers are small.
 //! The same run shows whether a job works for long without a step, at which alone it could notice a cancellation.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 
 use engine::sql::SessionId;
 use engine::sql::memory::MemoryBudget;
@@ -69,38 +70,49 @@ impl Work {
     }
 }
 
-/// The work of the clients' jobs, and the worst that any job has done since it was last judged.
+/// The work of the jobs of each session, and the worst that any job has done since it was last judged.
 #[derive(Default)]
 pub struct Costs {
-    work: Cell<Work>,
+    /// By `pg_backend_pid()`.
+    work: RefCell<BTreeMap<u32, Work>>,
     /// The bytes that a job had allocated and counted, when they were furthest apart.
     memory: Cell<(isize, isize)>,
     longest_step: Cell<u64>,
+    /// The steps of all jobs.
+    steps: Cell<u64>,
 }
 
 impl Costs {
-    pub(super) fn work(&self) -> Work {
-        self.work.get()
+    pub(super) fn work(&self, process: u32) -> Work {
+        self.work.borrow().get(&process).copied().unwrap_or_default()
     }
 
     /// A job begins.
     pub fn meter(&self, budget: MemoryBudget, session: SessionId) -> Meter {
-        // A node computes statistics and builds indexes in the last slot, whether or not a client has cancelled.
-        let is_of_client = session.slot() != SessionId::MAX_SLOT;
-        self.work.update(|work| Work { jobs: work.jobs + u64::from(is_of_client), ..work });
-        Meter { budget, is_of_client, first_bytes: heap::usage().bytes, least_counted: usize::MAX, last: (0, 0) }
+        let process = session.process();
+        self.work.borrow_mut().entry(process).or_default().jobs += 1;
+        Meter {
+            budget,
+            process,
+            first_bytes: heap::usage().bytes,
+            least_counted: usize::MAX,
+            last: (0, 0),
+            steps: self.steps.get(),
+        }
     }
 }
 
 /// Follows one job.
 pub struct Meter {
     budget: MemoryBudget,
-    is_of_client: bool,
+    process: u32,
     first_bytes: isize,
     /// After any step so far. That includes the fixed amount which a job reserves for buffers that are small here.
     least_counted: usize,
     /// The bytes that were allocated and counted after the last step.
     last: (isize, isize),
+    /// What [`Costs::steps`] is as long as no other job takes a step.
+    steps: u64,
 }
 
 fn excess((allocated, counted): (isize, isize)) -> isize {
@@ -117,11 +129,14 @@ impl Meter {
         let memory = (after.bytes - self.first_bytes, (used - self.least_counted).cast_signed());
         // At its last stop, a job has given its reservations back, and the connection has not yet taken the transaction over.
         let earlier = std::mem::replace(&mut self.last, memory);
-        if stop.is_some() && excess(earlier) > excess(costs.memory.get()) {
+        // The heap and the budget are those of all jobs, so a job is judged only while it runs alone.
+        let is_alone = costs.steps.replace(costs.steps.get() + 1) == self.steps;
+        self.steps += 1;
+        if is_alone && stop.is_some() && excess(earlier) > excess(costs.memory.get()) {
             costs.memory.set(earlier);
         }
         costs.longest_step.update(|longest| longest.max(after.allocations - before.allocations));
-        costs.work.update(|work| Work { steps: work.steps + u64::from(self.is_of_client), ..work });
+        costs.work.borrow_mut().entry(self.process).or_default().steps += 1;
         stop
     }
 }

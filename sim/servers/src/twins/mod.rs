@@ -77,7 +77,7 @@ impl System for Twins {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
-        shrinker.repeat(&[simplify_cluster, remove_steps]);
+        shrinker.repeat(&[remove_knobs, remove_steps, simplify_cluster]);
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -118,6 +118,18 @@ fn simplify_cluster(shrinker: &mut Shrinker<'_, Twins>) {
             return;
         }
     }
+}
+
+/// A seed draws about 60 knobs, of which a failure needs one or two.
+fn remove_knobs(shrinker: &mut Shrinker<'_, Twins>) {
+    shrinker.reduce(
+        |scenario| scenario.cluster.environment.knobs.clone().into_iter().collect(),
+        |scenario, knobs| {
+            let mut smaller = scenario.clone();
+            smaller.cluster.environment.knobs = knobs.into_iter().collect();
+            smaller
+        },
+    );
 }
 
 fn remove_steps(shrinker: &mut Shrinker<'_, Twins>) {

@@ -217,9 +217,11 @@ impl Comparison<'_> {
     }
 
     async fn require_conflict(&mut self, session: usize) -> Result<(), Verdict> {
-        let answers = self.server.play(&Step { session, text: "COMMIT".into() }).await;
+        // A transaction without writes may always commit, because it takes its place in the order at its snapshot.
+        let step = Step { session, text: "INSERT INTO dp.log VALUES ('written'); COMMIT".into() };
+        let answers = self.server.play(&step).await;
         let reply = answers.as_ref().ok().and_then(|answers| answers[session].reply());
-        if reply.is_some_and(|reply| reply.results == ["COMMIT"]) {
+        if reply.is_some_and(|reply| reply.results.last().is_some_and(|tag| tag == "COMMIT")) {
             let message = format!(
                 "session {} has committed a transaction that has a conflict on the plain twin",
                 letter(session)

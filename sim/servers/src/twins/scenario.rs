@@ -74,7 +74,8 @@ impl Scenario {
         let size = choose(random, &[None, None, None, None, None, None, None, None, Some(200), Some(200)]);
         let is_frugal = size.is_some() && chance(random, 100_000);
         let mut program = if let Some(size) = size {
-            let (sized, drawn) = SizedProgram::draw(&GRAMMAR, random.draw(), 0);
+            let rule = if is_frugal { "bulky" } else { "sized" };
+            let (sized, drawn) = SizedProgram::draw(&GRAMMAR, rule, random.draw(), 0);
             let has_loop = drawn.expansions.iter().any(|expansion| expansion.rule == "size_rounds");
             let size = match (is_frugal, has_loop) {
                 (false, _) => size,

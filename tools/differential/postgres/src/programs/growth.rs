@@ -223,7 +223,7 @@ pub async fn search(pair: Pair, orrery: Pid, seed: u64, numbers: Range<u64>, jso
     let mut findings = Vec::new();
     let play_all = async {
         for number in numbers {
-            let (program, _) = SizedProgram::draw(&grammar, seed, number);
+            let (program, _) = SizedProgram::draw(&grammar, "sized", seed, number);
             let found = judge.judge(&program).await.with_context(|| format!("--sizes {number}..{}", number + 1))?;
             findings.extend(found.map(|(program, finding)| (number, program, finding.lines())));
             progress.advance(1);
