@@ -206,17 +206,19 @@ impl<H: Host> Server<H> {
 
     /// Renews the answers of the sessions whose statements still run.
     pub async fn look_again(&mut self, answers: &mut Answers) -> Result<(), Error> {
-        let settled = timeout::<H, _>(PATIENCE, self.settle(answers)).await.transpose()?;
+        let is_settled = self.settle(answers).await?;
         for (answer, _) in answers.iter_mut().zip(&self.sessions).filter(|(_, session)| session.is_running) {
-            *answer = settled.map_or(Answer::Endless, |()| Answer::Waits);
+            *answer = if is_settled { Answer::Waits } else { Answer::Endless };
         }
         Ok(())
     }
 
-    /// Collects replies until all statements that still run wait for locks. It looks ever more rarely, because that is work for the server.
-    async fn settle(&mut self, answers: &mut Answers) -> Result<(), Error> {
-        let mut pause = H::FIRST_LOOK;
-        loop {
+    /// Collects replies until all statements that still run wait for locks. Returns false if that takes longer than [`PATIENCE`].
+    ///
+    /// It looks ever more rarely, because that is work for the server. A timeout around the whole loop could leave an answer to the observer unread.
+    async fn settle(&mut self, answers: &mut Answers) -> Result<bool, Error> {
+        let (mut pause, mut waited) = (H::FIRST_LOOK, Duration::ZERO);
+        while waited < PATIENCE {
             for (answer, session) in
                 answers.iter_mut().zip(&mut self.sessions).filter(|(_, session)| session.is_running)
             {
@@ -225,10 +227,12 @@ impl<H: Host> Server<H> {
                 }
             }
             if self.all_wait().await? {
-                return Ok(());
+                return Ok(true);
             }
+            waited += pause;
             pause += pause / 2;
         }
+        Ok(false)
     }
 
     /// Sessions that wait for each other in a cycle do not count, because the server is about to end that wait.

@@ -1,7 +1,15 @@
 //! A difference with its circumstances, and the questions that [rules](super::rules) ask about it.
 
 use super::pair::Played;
-use sql_programs::{Answer, Kind, Reply, SESSIONS};
+use sql_programs::{Answer, Kind, Reply, Report, SESSIONS, raised};
+
+/// The errors that depend on the rows, and so on the order in which a statement handles them.
+pub const OF_ROWS: &str = "21|22|23|27|54001|55000|P0001|42501 row-level";
+
+/// How the notice of a handler begins. The SQLSTATE follows, and the next notice has the message of the error.
+const CAUGHT: &str = "dp caught ";
+
+const MAY_WRITE: &str = "INSERT |UPDATE |DELETE |MERGE |poke(|CALL |listed(";
 
 pub struct Case<'a> {
     /// The program so far. The difference came with the last step.
@@ -33,6 +41,13 @@ impl Case<'_> {
             .all(|(answer, patterns)| patterns.split('|').any(|pattern| fits(answer, pattern)))
     }
 
+    /// Whether other rows in a table can explain the difference.
+    pub fn is_about_rows(&self) -> bool {
+        matches!(self.kind, Kind::Results | Kind::RaisedNotices | Kind::Notifications | Kind::Leftovers)
+            || self.is(OF_ROWS, "success")
+            || self.is("success", OF_ROWS)
+    }
+
     pub fn replies(&self) -> Option<[&Reply; 2]> {
         Some([self.answers[0].reply()?, self.answers[1].reply()?])
     }
@@ -46,7 +61,25 @@ impl Case<'_> {
             .enumerate()
             .rev()
             .filter(move |(at, played)| played.step.session == session && !is_skipped(*at));
-        own.map(|(at, played)| (at, played.step.text.as_str()))
+        own.map(move |(at, played)| (at, self.prepared_before(at, session).unwrap_or(&played.step.text)))
+    }
+
+    /// If the step at this position is an EXECUTE: the statement that it runs.
+    fn prepared_before(&self, at: usize, session: usize) -> Option<&str> {
+        let earlier = self.steps[..at].iter().rev().filter(|played| played.step.session == session);
+        let mut prepared = earlier.filter_map(|played| played.step.text.strip_prefix("PREPARE r AS "));
+        (self.steps[at].step.text == "EXECUTE r").then(|| prepared.next())?
+    }
+
+    /// Whether something holds for this case, or did for an earlier statement that has written. Both servers may have given that one the
+    /// same answer, and have written other rows.
+    pub fn now_or_at_a_write(&self, holds: impl Fn(&Case<'_>) -> bool) -> bool {
+        let mut earlier = (1..self.steps.len()).flat_map(|count| {
+            let steps = &self.steps[..count];
+            steps[count - 1].answers().map(move |(session, answers)| Case { steps, session, answers, ..*self })
+        });
+        holds(self)
+            || earlier.any(|case| case.is("success", "success") && case.statement_has(MAY_WRITE) && holds(&case))
     }
 
     /// The statement that has got the different answers.
@@ -69,11 +102,29 @@ impl Case<'_> {
         self.sent(self.session).next().is_some_and(|(at, _)| at + 1 < self.steps.len())
     }
 
-    /// Whether a handler of PL/pgSQL has caught an error.
-    pub fn has_caught(&self) -> bool {
-        self.answers[1]
-            .reply()
-            .is_some_and(|reply| reply.notices.iter().any(|notice| notice.message.starts_with("dp caught")))
+    /// Whether a handler of PL/pgSQL has caught an error whose code begins like this, on either server.
+    pub fn has_caught(&self, code: &str) -> bool {
+        let mut notices = self.answers.iter().filter_map(|answer| answer.reply()).flat_map(raised);
+        notices.any(|notice| notice.strip_prefix(CAUGHT).is_some_and(|caught| caught.starts_with(code)))
+    }
+
+    /// If the notices begin to differ where a handler has caught an error: the answers that the statement would have got without handlers.
+    pub fn without_handlers(&self) -> Option<[Answer; 2]> {
+        let replies = self.replies()?;
+        let equal = raised(replies[0]).zip(raised(replies[1])).take_while(|(ours, theirs)| ours == theirs).count();
+        let errors = replies.map(|reply| {
+            let (at, notice) =
+                reply.notices.iter().enumerate().filter(|(_, notice)| notice.message.starts_with("dp ")).nth(equal)?;
+            let (code, message) =
+                (notice.message.strip_prefix(CAUGHT)?.to_owned(), reply.notices.get(at + 1)?.message.clone());
+            Some(Report { code, message, ..Report::default() })
+        });
+        errors.iter().any(Option::is_some).then(|| {
+            errors.map(|error| {
+                let results = if error.is_none() { vec!["DO".to_owned()] } else { Vec::new() };
+                Answer::Replied(Reply { results, error, ..Reply::default() })
+            })
+        })
     }
 
     pub fn another_session_waits(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Rules for transactions that overlap: who waits, and who is aborted.
 
 use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, Then, WRITE, ends};
+use crate::programs::case::Case;
 use sql_programs::{Answer, Kind, Reply, raised};
 
 pub(super) static RULES: &[Rule] = &[
@@ -9,8 +10,8 @@ pub(super) static RULES: &[Rule] = &[
     }),
     ends(
         "notification-after-a-wait",
-        "A notification can come with the answer of a statement that has waited for its sender, or after it.",
-        |case| *case.kind == Kind::Notifications && case.has_waited(),
+        "When one statement ends the wait of another, a notification between them can come with the answer or after it.",
+        |case| *case.kind == Kind::Notifications && (case.has_waited() || case.another_session_has_waited()),
     ),
     ends("deadlock", "Orrery ends the youngest transaction of a deadlock, and PostgreSQL the last to wait.", |case| {
         case.is("40P01", "*") || case.is("*", "40P01")
@@ -34,6 +35,17 @@ pub(super) static RULES: &[Rule] = &[
             let differs =
                 case.is("23503|23505", "success") || case.is("success", "40001") && case.statement_has("DO NOTHING");
             differs && case.transaction_has(FIXED_SNAPSHOT) && case.concurrent_has(WRITE)
+        },
+    ),
+    ends(
+        "deferrable-key",
+        "No foreign key can refer to a deferrable key, so its change does not conflict with KEY SHARE.",
+        |case| {
+            let waits_less = *case.kind == Kind::MissingWait || case.is("success", "55P03");
+            let is_accepted = case.is("success", "40001") && case.statement_has("KEY SHARE|UPDATE b|INTO b");
+            case.program_has("UNIQUE DEFERRABLE")
+                && (waits_less && case.statement_has("UPDATE a t SET u")
+                    || (waits_less || is_accepted) && case.concurrent_has("UPDATE a t SET u"))
         },
     ),
     Rule {
@@ -91,21 +103,13 @@ pub(super) static RULES: &[Rule] = &[
             && case.steps.iter().flat_map(|played| &played.sides[1]).filter_map(Answer::reply).any(has_caught)
     }),
     ends(
-        "deferrable-key",
-        "No foreign key can refer to a deferrable key, so its change does not conflict with KEY SHARE.",
-        |case| {
-            *case.kind == Kind::MissingWait
-                && case.program_has("UNIQUE DEFERRABLE")
-                && (case.statement_has("UPDATE a t SET u") || case.other_transaction_has("UPDATE a t SET u"))
-        },
-    ),
-    ends(
         "key-share-of-an-old-row",
-        "With one snapshot, FOR KEY SHARE fails only if the primary key has changed.",
+        "With one snapshot, FOR KEY SHARE takes a new row with the same keys for the deleted one.",
         |case| {
             case.is("success", "40001")
                 && case.statement_has("KEY SHARE")
-                && case.concurrent_has("SET u|SET id|DELETE FROM a")
+                && case.concurrent_has("SET id|DELETE ")
+                && case.concurrent_has("SET id|INSERT ")
         },
     ),
     ends(
@@ -146,8 +150,11 @@ pub(super) static RULES: &[Rule] = &[
         "one-snapshot-after-a-wait",
         "After a wait, the whole statement reads one new snapshot, which also has the new rows.",
         |case| {
-            let reads_more = case.statement_has("(SELECT |WITH x|peek(|poke(|FROM b WHERE b.id|JOIN b|DO $$|CALL ");
-            case.has_waited() && (reads_more || case.concurrent_has("SET id = |INSERT "))
+            let sees_more = |case: &Case<'_>| {
+                let reads_more = case.statement_has("(SELECT |WITH x|peek(|poke(|FROM b WHERE b.id|JOIN b|DO $$|CALL ");
+                case.has_waited() && (reads_more || case.concurrent_has("SET id = |INSERT "))
+            };
+            sees_more(case) || case.is_about_rows() && case.now_or_at_a_write(sees_more)
         },
     ),
 ];

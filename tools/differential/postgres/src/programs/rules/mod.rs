@@ -10,8 +10,8 @@ mod concurrency;
 mod order;
 mod refusals;
 
-use super::case::Case;
-use sql_programs::Kind;
+use super::case::{Case, OF_ROWS};
+use sql_programs::{Answer, Kind};
 
 pub enum Then {
     /// Both servers still have the same state.
@@ -32,11 +32,22 @@ pub fn all() -> impl Iterator<Item = &'static Rule> {
     [refusals::RULES, order::RULES, concurrency::RULES].into_iter().flatten()
 }
 
-/// The first rule that applies. None does to an internal error, a missing check of privileges, or a statement that does not end.
+/// The first rule that applies. None does to an internal error, a missing check of privileges, or a statement that ends only on PostgreSQL.
+/// An error that a handler has caught is judged like one that has ended the statement.
 pub fn find(case: &Case<'_>) -> Option<&'static Rule> {
+    find_for_answers(case).or_else(|| {
+        let answers = case.without_handlers()?;
+        let kind = &Kind::Errors(answers.each_ref().map(|answer| answer.code().map(str::to_owned)));
+        find_for_answers(&Case { kind, answers: answers.each_ref(), ..*case })
+            .filter(|rule| matches!(rule.then, Then::Ends))
+    })
+}
+
+fn find_for_answers(case: &Case<'_>) -> Option<&'static Rule> {
     let lacks_a_check =
         case.is("success", "42501 permission denied") && !case.is("*", DENIED_SEQUENCE) && case.has_run_further();
-    let is_grave = *case.kind == Kind::Endless || case.is("XX", "*") || lacks_a_check;
+    let is_endless = case.answers[0] == &Answer::Endless && case.answers[1] != &Answer::Endless;
+    let is_grave = is_endless || case.is("XX", "*") || lacks_a_check;
     all().find(|rule| !is_grave && (rule.applies)(case))
 }
 
@@ -50,21 +61,19 @@ const fn goes_on(name: &'static str, reason: &'static str, applies: fn(&Case<'_>
 
 const SCHEMA_CHANGE: &str = "CREATE |ALTER |DROP |GRANT |REVOKE |TRUNCATE |DISCARD |REFRESH ";
 const FIXED_SNAPSHOT: &str = "REPEATABLE READ|SERIALIZABLE";
-const WRITE: &str = "INSERT |UPDATE |DELETE |MERGE |poke(|act(|listed(|EXECUTE r";
+const WRITE: &str = "INSERT |UPDATE |DELETE |MERGE |poke(|act(|listed(";
 const EFFECT: &str = "poke(|val(|pg_notify(|set_config(|advisory_";
 const REMOVAL_OF_PARENT: &str = "DELETE FROM a|UPDATE a t SET id|MERGE INTO a|SET id = t.id";
 const DENIED_SEQUENCE: &str = "42501 for sequence a_z_seq";
 const SEVERAL_ROWS: &str = "id > 0|id <= 2|id >= 2|), (";
-const ROUTINE: &str = "poke(|peek(|listed(|DO $$|CALL |EXECUTE r";
+const ROUTINE: &str = "poke(|peek(|listed(|DO $$|CALL ";
 const ACTION: &str = "ON DELETE CASCADE|ON DELETE SET|ON UPDATE CASCADE|ON UPDATE SET";
-/// The errors that depend on the rows, and so on the order in which a statement handles them.
-const OF_ROWS: &str = "21|22|23|27|54001|55000|P0001|42501 row-level";
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::programs::pair::Played;
-    use sql_programs::{Answer, Answers, Program, Reply, Report, differences};
+    use sql_programs::{Answers, Program, Reply, Report, differences};
 
     /// `waits`, `endless`, a row in parentheses, or an error.
     fn answer(text: &str) -> Answer {

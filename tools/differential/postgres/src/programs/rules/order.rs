@@ -1,8 +1,10 @@
 //! Rules for the order of work within one statement, and for the messages that tell of it.
 
 use super::{ACTION, EFFECT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, SEVERAL_ROWS, ends, goes_on};
-use sql_programs::{Answer, Kind, Reply, Report, own, raised};
+use crate::programs::case::Case;
+use sql_programs::{Answer, Kind, Report, own, raised};
 
+const WRITE_OF_CODE: &str = "INSERT INTO|UPDATE a|UPDATE b|DELETE FROM|poke(|NEW.v :=";
 const OF_ARITHMETIC: &str = "22012|22003|2201E|2201F";
 
 pub(super) static RULES: &[Rule] = &[
@@ -54,7 +56,9 @@ pub(super) static RULES: &[Rule] = &[
             let may_have_two =
                 has_parts || case.program_has("CHECK|TRIGGER|POLICY|INDEX i|ADD g|SET DEFAULT|SET NOT NULL");
             matches!(case.kind, Kind::Errors(_))
-                && (case.is(OF_ROWS, OF_ROWS) && may_have_two || case.is("42501", "25006|42P01|42703"))
+                && (case.is(OF_ROWS, OF_ROWS) && may_have_two
+                    || case.is("42501", "25006|42P01|42703")
+                    || case.is("42P07|42710|42723|42701", "42P01|42703|42883"))
         },
     ),
     goes_on(
@@ -68,7 +72,7 @@ pub(super) static RULES: &[Rule] = &[
             };
             *case.kind == Kind::RaisedNotices
                 && case.program_has(ACTION)
-                && case.statement_has("DELETE FROM a|UPDATE a|INTO a|EXECUTE r")
+                && case.statement_has("DELETE FROM a|UPDATE a|INTO a")
                 && case.replies().is_some_and(|[ours, theirs]| sorted(ours) == sorted(theirs))
         },
     ),
@@ -86,39 +90,39 @@ pub(super) static RULES: &[Rule] = &[
                 && (case.is("error", "*")
                     || case.answers[1] == &Answer::Waits
                     || case.has_waited()
-                    || case.has_caught())
+                    || case.has_caught(""))
         },
     ),
     ends(
         "actions-before-triggers",
         "All actions of foreign keys come before the first AFTER trigger, and PostgreSQL takes turns for each row.",
         |case| {
-            case.program_has(ACTION)
-                && case.has_step("AFTER", " ON a FOR EACH ROW")
-                && case.statement_has(REMOVAL_OF_PARENT)
-                && *case.kind == Kind::RaisedNotices
+            let takes_turns = |case: &Case<'_>| {
+                case.program_has(ACTION)
+                    && case.has_step("AFTER", " ON a FOR EACH ROW")
+                    && case.statement_has(REMOVAL_OF_PARENT)
+            };
+            *case.kind == Kind::RaisedNotices && takes_turns(case)
+                || case.is_about_rows() && case.has_step("fire_", WRITE_OF_CODE) && case.now_or_at_a_write(takes_turns)
         },
     ),
     ends(
         "reference-within-an-action",
         "A trigger under an action sees its references checked at other moments.",
-        |case| {
-            let has_caught = |reply: &Reply| raised(reply).any(|notice| notice == "dp caught 23503");
-            case.program_has(ACTION)
-                && case.statement_has(REMOVAL_OF_PARENT)
-                && case.replies().is_some_and(|replies| replies.into_iter().any(has_caught))
-        },
+        |case| case.program_has(ACTION) && case.statement_has(REMOVAL_OF_PARENT) && case.has_caught("23503"),
     ),
     ends(
         "values-before-triggers",
-        "A write draws from sequences for all its rows before its triggers, checks and RETURNING draw for the first.",
+        "A write draws from sequences for all its rows before its triggers, checks and RETURNING use them for the first.",
         |case| {
-            let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
-            let others_draw = draws > 1 || case.has_step("WHEN (|CHECK (|fire_", "val(|poke(");
-            (matches!(case.kind, Kind::Results | Kind::RaisedNotices) || case.is("23", "*") || case.is("*", "23"))
-                && draws > 0
-                && others_draw
-                && case.statement_has(SEVERAL_ROWS)
+            let draws_ahead = |case: &Case<'_>| {
+                let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
+                let others_look = draws > 1
+                    || case.statement_has("last_value|peek(")
+                    || case.has_step("WHEN (|CHECK (|fire_|POLICY", "val(|poke(|last_value|peek(");
+                draws > 0 && others_look && case.statement_has(SEVERAL_ROWS)
+            };
+            case.is_about_rows() && case.now_or_at_a_write(draws_ahead)
         },
     ),
     ends(

@@ -1,7 +1,7 @@
 //! Rules for what only one of the servers refuses.
 
 use super::{ACTION, DENIED_SEQUENCE, EFFECT, REMOVAL_OF_PARENT, ROUTINE, Rule, SEVERAL_ROWS, ends};
-use sql_programs::{Kind, raised};
+use sql_programs::{Answer, Kind};
 
 pub(super) static RULES: &[Rule] = &[
     // What Orrery refuses.
@@ -56,7 +56,9 @@ pub(super) static RULES: &[Rule] = &[
     ends("currval-after-a-restart", "A sequence that was restarted has no currval.", |case| {
         case.is("55000 has not used", "*") && case.program_has("RESTART")
     }),
-    ends("depth", "The manual limits the depth of statements and of calls.", |case| case.is("54001 too deeply", "*")),
+    ends("depth", "The manual limits the depth of statements and of calls.", |case| {
+        case.is("54001 too deeply", "*") || case.has_caught("54001")
+    }),
     ends("rows-in-memory", "The rows of a recursive query must fit into work_mem.", |case| {
         case.is("53200 needs more than", "*") && case.statement_has("WITH RECURSIVE")
     }),
@@ -64,6 +66,11 @@ pub(super) static RULES: &[Rule] = &[
     ends("limit-of-postgres", "The refusal protects a mechanism that Orrery does not have.", |case| {
         case.is("*", "0A000|54001 stack depth|55006|55000 as arbiters|42P17 in policy|XX000|23505 \"pg_")
     }),
+    ends(
+        "endless-on-postgres",
+        "The program takes exponential time, so PostgreSQL gives no answer to compare.",
+        |case| case.answers[1] == &Answer::Endless,
+    ),
     ends("sequence-of-a-column", "Whoever may insert into a table may use the sequences of its columns.", |case| {
         case.is("*", DENIED_SEQUENCE)
     }),
@@ -71,29 +78,21 @@ pub(super) static RULES: &[Rule] = &[
         "unique-at-the-end",
         "An UPDATE without triggers checks unique keys when it has changed all rows, so it can shift them.",
         |case| {
-            let shifts = |text: &str| {
-                text.contains("SET v = v + 1")
-                    || text.contains("SET v = ") && text.contains("t.v")
-                    || text.contains("SET id = id")
-            };
-            case.is("*", "23505")
-                && (shifts(case.statement()) && case.statement_has(SEVERAL_ROWS)
-                    || case.statement_has("EXECUTE r") && case.has_step("PREPARE r", "SET v = v + 1"))
+            let shifts = case.statement_has("SET v = v + 1|SET id = id")
+                || case.statement_has("SET v = ") && case.statement_has("t.v")
+                || case.statement_has("SET u = |SET v = ") && case.statement_has("nextval(|poke(|DEFAULT");
+            case.is("*", "23505") && shifts && case.statement_has(SEVERAL_ROWS)
         },
     ),
     ends(
         "references-at-the-end",
         "Foreign keys are checked after all parts and actions, and SET DEFAULT can be deferred.",
         |case| {
-            let has_caught =
-                case.answers[1].reply().is_some_and(|reply| raised(reply).any(|notice| notice == "dp caught 23503"));
             let has_parts = case.program_has(ACTION) && case.statement_has("WITH x|poke(");
             let runs_code = case.statement_has(ROUTINE) || case.program_has("TRIGGER");
             let removes_parent =
                 case.statement_has(REMOVAL_OF_PARENT) || runs_code && case.program_has(REMOVAL_OF_PARENT);
-            (case.is("*", "23503") || has_caught)
-                && removes_parent
-                && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
+            case.is("*", "23503") && removes_parent && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
         },
     ),
     ends(
