@@ -126,6 +126,11 @@ impl Link {
         }
     }
 
+    /// See [`Connection::orphaned_schema`].
+    pub fn orphaned_schema(&self) -> Option<u128> {
+        self.connection.orphaned_schema()
+    }
+
     /// Tells the client that the server ends.
     pub async fn shut_down(&mut self) {
         self.connection.shut_down("the server ends");

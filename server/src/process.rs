@@ -12,6 +12,7 @@ use engine::disk::AnyDisk;
 use engine::disk::Disk;
 use engine::plugin::Plugins;
 use engine::raft::NodeId;
+use engine_postgres::Orphans;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -155,7 +156,7 @@ async fn open_doors(
         orphans::drop_all(hub).await;
     } else {
         // That needs a quorum, which may need this node.
-        hub.spawn_vital("the cleanup after a restart", orphans::drop_of_node(hub.clone(), hub.node()));
+        hub.spawn_vital("the cleanup after a restart", orphans::drop_in_time(hub.clone(), Orphans::OfNode(hub.node())));
     }
     for listener in listeners.peers {
         hub.spawn_vital("a port for peers", reception.clone().listen(listener, clients.gate.shares.operators));
@@ -247,7 +248,12 @@ impl Clients {
             biased;
             _ = self.ending.acquire() => link.shut_down().await,
             // The client was told of the error.
-            _ = link.run() => {}
+            _ = link.run() => {
+                if let Some(schema) = link.orphaned_schema() {
+                    let cleanup = orphans::drop_in_time(self.hub.clone(), Orphans::OfSession(schema));
+                    self.hub.spawn_vital("the cleanup after a session", cleanup);
+                }
+            }
         }
     }
 

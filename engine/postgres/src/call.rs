@@ -60,6 +60,8 @@ pub struct Response {
     /// `None` if no setting has changed.
     pub(crate) reported: Option<Reported>,
     pub(crate) may_have_temporary_tables: bool,
+    /// See [`Connection::orphaned_schema`](crate::Connection::orphaned_schema). Only a node tells it.
+    pub(crate) temporary_schema: Option<u128>,
     /// The memory that the node keeps for the session.
     pub(crate) held_bytes: usize,
     /// The part of that which any statement can add to, as with a notification, a savepoint or a setting.
@@ -85,6 +87,7 @@ impl Response {
             notices: node.take_full_notices(reply.client),
             reported: node.take_reported(reply.client),
             may_have_temporary_tables: node.has_temporary_tables(reply.client),
+            temporary_schema: node.temporary_schema(reply.client),
             inbox: matches!(reply.body, ReplyBody::Connected(_)).then(|| node.inbox(reply.client)).flatten(),
             node_view: if is_checked { node.session_state(reply.client).map(NodeView::of).map(Box::new) } else { None },
             reply,

@@ -94,6 +94,17 @@ pub struct Connection {
     task: Option<Pin<Box<dyn Future<Output = Option<sql::Error>> + Send>>>,
 }
 
+/// Whose temporary tables are left.
+#[derive(Clone, Copy, Debug)]
+pub enum Orphans {
+    /// Those of all other sessions.
+    All,
+    /// Those of the earlier incarnations of a node.
+    OfNode(NodeId),
+    /// Those in one [schema](Connection::orphaned_schema).
+    OfSession(u128),
+}
+
 impl Connection {
     /// A connection that begins with the client's startup message. It believes any user name, even if there are passwords.
     pub fn remote() -> Self {
@@ -110,11 +121,10 @@ impl Connection {
         Self::new(|port| serve(port, Peer::Local, None))
     }
 
-    /// A session without a client, which drops the temporary tables that earlier incarnations of a node have left. Without a
-    /// node, it drops those of all other sessions.
-    pub fn dropping_orphans(node: Option<NodeId>) -> Self {
+    /// A session without a client, which drops the temporary tables of sessions that have ended.
+    pub fn dropping_orphans(orphans: Orphans) -> Self {
         Self::new(async move |port| {
-            let drop_orphans = async { Session::connect(port).await?.drop_orphans(node).await };
+            let drop_orphans = async { Session::connect(port).await?.drop_orphans(orphans).await };
             drop_orphans.await.err()?.into_report().map(Report::into_sql)
         })
     }
@@ -218,6 +228,12 @@ impl Connection {
     /// Says that the client is gone. The session still needs its node, to drop its temporary tables.
     pub fn close(&mut self) {
         self.port.mailbox().is_closed = true;
+    }
+
+    /// After [`Effect::End`]: the temporary schema that the session could not empty, for example because another transaction was changing
+    /// the schema. The host should [drop its tables](Connection::dropping_orphans) later.
+    pub fn orphaned_schema(&self) -> Option<u128> {
+        self.port.mailbox().temporary_schema
     }
 
     /// How long the host should wait in the present [`Effect::Read`] or [`Effect::Encrypt`].

@@ -58,7 +58,7 @@ impl<'w> Conversation<'w> {
         let result = self.watch_close(result);
         self.portals.clear();
         if let Err(Failure::Report(report)) = self.session.close().await {
-            tracing::warn!(?report, "the temporary tables of a session stay until the next start");
+            tracing::debug!(?report, "a session leaves its temporary tables to its host");
         }
         result
     }

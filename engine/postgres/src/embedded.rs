@@ -52,6 +52,7 @@ impl<S: Storage> Embedded<S> {
             notices: self.0.take_full_notices(),
             reported: self.0.take_reported(),
             may_have_temporary_tables: true,
+            temporary_schema: None,
             node_view: None,
         })
     }

@@ -56,7 +56,7 @@ mod wire;
 
 pub use call::{Call, Response};
 pub use cancel::Canceller;
-pub use connection::{Admission, Connection, Effect};
+pub use connection::{Admission, Connection, Effect, Orphans};
 pub use embedded::Embedded;
 pub use encoding::to_utf8;
 pub use guard::{Encryption, Guard, Locality, Patience};

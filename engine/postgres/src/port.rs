@@ -49,6 +49,8 @@ pub struct Mailbox {
     pub response: Option<Response>,
     /// The inbox whose notifications would end the present [`Effect::Read`].
     pub awaited_inbox: Option<Arc<Inbox>>,
+    /// The number of the session's temporary schema, from its first use until the session has emptied it at its end.
+    pub temporary_schema: Option<u128>,
     /// Why the host ends the connection.
     pub interruption: Option<Report>,
     /// `None` without a monitor, and from the login on.

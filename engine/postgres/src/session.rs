@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use engine::node::Parsed;
 use engine::node::protocol::Reply;
-use engine::raft::NodeId;
 use engine::sql::types::{Style, Value};
 use engine::sql::{Category, Inbox, Kind, Notice, Output, Reported, Severity, SqlState};
 
+use crate::Orphans;
 use crate::call::{Call, NewMonitor, Response};
 use crate::cancel::Canceller;
 use crate::checks::NodeView;
@@ -26,13 +26,6 @@ use crate::port::Port;
 use crate::report::Report;
 use crate::rows::Results;
 use crate::stream::{Part, Stream};
-
-/// How often a session that ends lets its wait for a leader be cancelled, before it leaves its temporary tables behind.
-const WAITS_FOR_LEADER: usize = 20;
-
-fn is_cancelled<T>(result: &Result<T, Failure>) -> bool {
-    matches!(result, Err(Failure::Report(report)) if report.state() == SqlState::QUERY_CANCELED)
-}
 
 const ENCODING: &str = "client_encoding";
 
@@ -243,6 +236,9 @@ impl Session {
         }
         // A rollback can bring dropped tables back.
         self.may_have_temporary_tables |= response.may_have_temporary_tables;
+        if response.temporary_schema.is_some() {
+            self.port.mailbox().temporary_schema = response.temporary_schema;
+        }
         self.node_view = response.node_view;
         Ok(response.reply)
     }
@@ -414,18 +410,9 @@ impl Session {
             return Ok(());
         }
         self.control("ROLLBACK").await?;
-        let reset = self.reset().await;
-        if !is_cancelled(&reset) {
-            return reset;
-        }
-        // The host cancels each long wait of a client that has left. That is meant for locks, and not for an election.
-        self.finish().await?;
-        for _ in 0..WAITS_FOR_LEADER {
-            if !is_cancelled(&self.control("SELECT 1").await) {
-                break;
-            }
-        }
-        self.reset().await
+        self.reset().await?;
+        self.port.mailbox().temporary_schema = None;
+        Ok(())
     }
 
     /// Makes the open transaction fail after an error that the node does not know of.
@@ -447,9 +434,13 @@ impl Session {
     }
 
     /// See [`Connection::dropping_orphans`](crate::Connection::dropping_orphans).
-    pub async fn drop_orphans(&mut self, node: Option<NodeId>) -> Result<(), Failure> {
-        let of_node = node.map(|node| format!(" OF NODE {node}")).unwrap_or_default();
-        self.control(&format!("DISCARD ORPHANED TEMP{of_node}")).await.map(drop)
+    pub async fn drop_orphans(&mut self, orphans: Orphans) -> Result<(), Failure> {
+        let of = match orphans {
+            Orphans::All => String::new(),
+            Orphans::OfNode(node) => format!(" OF NODE {node}"),
+            Orphans::OfSession(schema) => format!(" OF SESSION '{schema}'"),
+        };
+        self.control(&format!("DISCARD ORPHANED TEMP{of}")).await.map(drop)
     }
 
     /// Commits the implicit transaction, or rolls it back if it has failed.

@@ -656,7 +656,12 @@ impl Node {
 
     /// Whether a client should run DISCARD TEMP before it leaves.
     pub fn has_temporary_tables(&self, client: protocol::ClientId) -> bool {
-        self.gateway.inputs(client).is_some_and(|inputs| inputs.temporary().is_some())
+        self.temporary_schema(client).is_some()
+    }
+
+    /// The number of the schema that has the temporary tables of a client, once it has used that.
+    pub fn temporary_schema(&self, client: protocol::ClientId) -> Option<u128> {
+        self.gateway.inputs(client)?.temporary_schema()
     }
 
     /// Cancels the statement that a client waits for. It then fails with 57014, unless its commit is on its way to the log.

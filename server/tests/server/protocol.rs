@@ -504,6 +504,25 @@ fn a_client_that_leaves_while_it_waits_loses_its_locks_and_temporary_tables() {
 }
 
 #[test]
+fn the_temporary_tables_of_a_client_go_after_a_schema_change_has_held_them_up() {
+    let server = Running::start();
+    let [mut changer, mut leaver, mut stayer] = [(); 3].map(|()| Raw::session(&server).0);
+    stayer.ask(&messages![query("CREATE TEMP TABLE kept (i INTEGER)")]);
+    leaver.ask(&messages![query("CREATE TEMP TABLE own (i INTEGER); SELECT pg_advisory_lock(1)")]);
+    changer.ask(&messages![query("BEGIN; CREATE TABLE other (i INTEGER)")]);
+    drop(leaver);
+    // The lock is free once the session has given up.
+    assert!(stayer.ask(&messages![query("SELECT pg_advisory_lock(1)")]).ends_with("[SELECT 1] Idle"));
+    changer.ask(&messages![query("COMMIT")]);
+    let only_one_is_left = (0..600).any(|_| {
+        std::thread::sleep(Duration::from_millis(50));
+        let told = stayer.ask(&messages![query("SELECT 1 FROM pg_class WHERE relname IN ('own', 'kept')")]);
+        told.ends_with("[SELECT 1] Idle")
+    });
+    assert!(only_one_is_left && stayer.ask(&messages![query("TABLE kept")]).ends_with("[SELECT 0] Idle"));
+}
+
+#[test]
 fn the_client_learns_of_notices_and_settings() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);

@@ -143,6 +143,13 @@ impl<H: Host> Server<H> {
                 must::<H>(&mut session.wire, sql).await?;
             }
         }
+        // The temporary tables of a terminated session can outlive it by a second, and their owner cannot be dropped until then.
+        for _ in 0..30 {
+            if ask::<H>(&mut self.observer, CLEANUP).await?.error.is_none() {
+                return Ok(());
+            }
+            H::sleep(Duration::from_millis(100)).await;
+        }
         self.observe(CLEANUP).await.map(drop)
     }
 

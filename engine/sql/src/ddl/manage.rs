@@ -105,6 +105,11 @@ impl Change<'_> {
             }
             Managed::DiscardTemporary { of_others } => self.discard(*of_others)?,
             Managed::DiscardOrphansOfNode(node) => self.discard_orphans_of(*node)?,
+            Managed::DiscardOrphansOfSession(number) => {
+                self.session().require_superuser("DISCARD ORPHANED TEMP")?;
+                let schema = format!("{TEMPORARY}_{number}");
+                self.drop_all(&|name, _| name.schema == schema)?;
+            }
             Managed::Estimate(prefixes) => return self.estimate(prefixes),
             Managed::Vacuum { tables, is_full, analyzes, is_in_routine } => {
                 self.vacuum(tables, *is_full, *analyzes, *is_in_routine)?;

@@ -167,7 +167,7 @@ impl Inputs {
     }
 
     /// The end of the name of the session's schema for temporary tables, once it has used that.
-    pub(crate) fn temporary_schema(&self) -> Option<u128> {
+    pub fn temporary_schema(&self) -> Option<u128> {
         Some(u128::from(self.gateway) << 64 | u128::from(self.temporary()?))
     }
 

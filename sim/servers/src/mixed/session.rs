@@ -208,7 +208,7 @@ impl<'m, 'd> Session<'m, 'd> {
         if self.ingredients.has_temporary_table {
             let database = self.mix.database;
             database.causes().begin_action(Cause::Commit);
-            database.causes().end_action(Cause::Commit, database.now_ns() + AFTERMATH_NS / 4);
+            database.causes().end_action(Cause::Commit, database.now_ns() + AFTERMATH_NS);
         }
         Some(client)
     }

@@ -82,6 +82,8 @@ pub(crate) enum Managed {
     },
     /// Drops the temporary tables that earlier incarnations of this node have left.
     DiscardOrphansOfNode(u8),
+    /// Drops the temporary tables in the schema with this number, whose session has ended.
+    DiscardOrphansOfSession(u128),
     Vacuum {
         tables: Vec<Name>,
         is_full: bool,

@@ -65,6 +65,11 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Node>> {
             let node = u8::try_from(parser.integer()?).map_err(|_| parser.expected("the id of a node"))?;
             Managed::DiscardOrphansOfNode(node)
         }
+        "DISCARD ORPHANED TEMP" if parser.eat("OF SESSION") => {
+            tag = "DISCARD TEMP";
+            let number = parser.string()?.parse().map_err(|_| parser.expected("the number of a temporary schema"))?;
+            Managed::DiscardOrphansOfSession(number)
+        }
         _ if tag.starts_with("DISCARD") => {
             Managed::DiscardTemporary { of_others: std::mem::replace(&mut tag, "DISCARD TEMP").contains("ORPHANED") }
         }
