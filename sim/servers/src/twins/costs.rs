@@ -23,8 +23,8 @@ pub(super) const ROUNDS: u32 = 1_500;
 
 /// The engine only estimates sizes, and a growing vector has up to twice the room that it uses.
 const FACTOR: isize = 3;
-/// What each job reserves at least for its batches and buffers.
-const SLACK_BYTES: isize = 2 << 20;
+/// For the batches and buffers of a job, which do not grow with its rows. A sort that spills and passes its rows on has 2,085 KiB.
+const SLACK_BYTES: isize = 2_304 << 10;
 
 /// Between two steps, a job looks at about a thousand rows.
 const MOST_ALLOCATIONS_OF_STEP: u64 = 200_000;

@@ -164,7 +164,7 @@ impl Comparison<'_> {
         let (world, lines) = (&self.host.world, &self.scenario.program[..expected.len()]);
         let plain = &expected.last().expect("a step was played").answers;
         world.record.compared("twins", 1);
-        let mut unexplained = None;
+        let (mut unexplained, mut doomed) = (None, None);
         for session in 0..SESSIONS {
             let both = [&answers[session], &plain[session]];
             for (heard, reply) in self.heard[session].iter_mut().zip(both.map(Answer::reply)) {
@@ -201,9 +201,13 @@ impl Comparison<'_> {
                 match rule.then {
                     Then::GoesOn => {}
                     Then::Ends => return Ok(false),
-                    Then::MustNotCommit => return self.require_conflict(session).await.map(|()| false),
+                    // A fault of a later session can still explain it, if that has failed the conflicting commit.
+                    Then::MustNotCommit => doomed = Some(session),
                 }
             }
+        }
+        if let Some(session) = doomed {
+            return self.require_conflict(session).await.map(|()| false);
         }
         let Some((session, kind)) = unexplained else { return Ok(true) };
         let message = format!("session {} gets {kind}, after {}", letter(session), lines[lines.len() - 1].step().text);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use engine::sql::SqlState;
-use sql_programs::{Answer, Answers, Kind, Step};
+use sql_programs::{Answer, Answers, Kind, Step, raised};
 
 use super::host::Host;
 use super::play::Expected;
@@ -168,6 +168,27 @@ static RULES: &[Rule] = &[
     ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
         case.waiters_before() > 1
     }),
+    ends(
+        "reads-of-a-plan",
+        "The plan decides which ranges a serializable transaction reads, and so which commits conflict with it.",
+        |case| {
+            let errors = [case.ours(), case.plain()].map(|answer| answer.reply()?.error.as_ref());
+            case.program_has("SERIALIZABLE")
+                && case.statement().contains("COMMIT")
+                && errors.into_iter().flatten().any(|error| error.message.starts_with("what the transaction read"))
+        },
+    ),
+    ends(
+        "undone-writes-after-a-wait",
+        "If a handler has undone all writes of a statement, its first run stands after a wait. A forced rerun sees newer rows.",
+        |case| {
+            let has_caught =
+                case.plain().reply().is_some_and(|reply| raised(reply).any(|notice| notice.starts_with("dp caught")));
+            let has_waited =
+                case.expected.iter().nth_back(1).is_some_and(|before| before.answers[case.session] == Answer::Waits);
+            *case.kind == Kind::RaisedNotices && has_caught && has_waited
+        },
+    ),
     ends("order-of-a-join", "The plan decides in which order MERGE meets its rows.", |case| {
         case.statement().contains("USING generate_series")
             && matches!(case.kind, Kind::RaisedNotices | Kind::Errors([Some(_), Some(_)]))
@@ -195,10 +216,12 @@ static RULES: &[Rule] = &[
     }),
     Rule {
         name: "conflict-at-commit",
-        reason: "Under an escalated lock, a write to a row that has changed since the snapshot fails only at COMMIT.",
+        reason: "Under an escalated lock, or after TRUNCATE has replaced a table, a write that meets a change since the snapshot fails only at COMMIT.",
         then: Then::MustNotCommit,
         applies: |case| {
-            has_escalated() && case.plain().code() == Some("40001") && !case.statement().starts_with("SELECT id, v")
+            (has_escalated() || case.program_has("TRUNCATE"))
+                && case.plain().code() == Some("40001")
+                && !case.statement().starts_with("SELECT id, v")
         },
     },
 ];

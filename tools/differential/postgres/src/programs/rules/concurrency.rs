@@ -90,9 +90,10 @@ pub(super) static RULES: &[Rule] = &[
         |case| *case.kind == Kind::NeedlessWait && case.is("*", OF_ROWS),
     ),
     ends("waits-for-a-key", "ON CONFLICT and deferrable constraints lock the key that they find.", |case| {
-        *case.kind == Kind::NeedlessWait
-            && case.program_has("DO NOTHING|DEFERRABLE")
-            && ["row (", "a row of", "entry ("].iter().any(|key| case.lock.contains(key))
+        let waits = *case.kind == Kind::NeedlessWait
+            && ["row (", "a row of", "entry ("].iter().any(|key| case.lock.contains(key));
+        let meets_duplicate = case.program_has("UNIQUE DEFERRABLE") && case.other_transaction_has("INTO a|UPDATE a");
+        waits && case.program_has("DO NOTHING|DEFERRABLE") || case.is("55P03", "success") && meets_duplicate
     }),
     ends("waits-before-the-commit", "A deferred foreign key locks its parent table at once.", |case| {
         *case.kind == Kind::NeedlessWait && case.program_has("DEFERRED") && case.lock.ends_with(".a\"")
