@@ -47,7 +47,7 @@ struct Loaded {
 }
 
 impl SharedSettings {
-    /// Settings that never change.
+    /// Settings that neither a file nor ALTER SYSTEM changes.
     pub fn new(settings: Settings) -> Self {
         let session_defaults = Arc::new(RwLock::new(sessions::defaults(&settings, None)));
         Self {
@@ -83,6 +83,18 @@ impl SharedSettings {
     /// The values of this moment.
     pub fn get(&self) -> Arc<Settings> {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Changes the values that a program has [given](Self::new), as a reload would. The simulator has no files to reload.
+    ///
+    /// # Panics
+    ///
+    /// If the settings were [loaded](Self::load).
+    #[doc(hidden)]
+    pub fn replace(&self, settings: Settings) {
+        assert!(self.loaded.is_none(), "loaded settings change with their sources");
+        *self.session_defaults.write().unwrap_or_else(PoisonError::into_inner) = sessions::defaults(&settings, None);
+        *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(settings);
     }
 
     /// Calls `follow` after each change, for a setting whose user cannot ask each time. It must not change settings.

@@ -26,7 +26,16 @@ pub(super) enum BackupError {
 
 /// Returns a new guest with a backup of this machine. It has not started yet.
 pub(super) async fn restore(world: &World, machine: &Machine) -> Result<Rc<Machine>, BackupError> {
-    let file = take(world, machine).await.map_err(|error| BackupError::NotTaken(format!("{error:#}")))?;
+    restore_with_pause(world, machine, async {}).await
+}
+
+/// Like [`restore`], for an operator who waits for `pause` after the first part of the backup.
+pub(super) async fn restore_with_pause(
+    world: &World,
+    machine: &Machine,
+    pause: impl Future<Output = ()>,
+) -> Result<Rc<Machine>, BackupError> {
+    let file = take(world, machine, pause).await.map_err(|error| BackupError::NotTaken(format!("{error:#}")))?;
     if world.machines().len() >= LAST_MACHINE {
         return Err(BackupError::NotTaken("no machine is left for it".into()));
     }
@@ -35,10 +44,11 @@ pub(super) async fn restore(world: &World, machine: &Machine) -> Result<Rc<Machi
     Ok(guest)
 }
 
-async fn take(world: &World, machine: &Machine) -> anyhow::Result<Vec<u8>> {
+async fn take(world: &World, machine: &Machine, pause: impl Future<Output = ()>) -> anyhow::Result<Vec<u8>> {
     let remote = world.remote(machine);
     let mut socket = world.runtime.timeout(PATIENCE, remote.begin_backup(false)).await.context("no connection")??;
-    let mut file = Vec::new();
+    let mut file = remote.continue_backup(&mut socket).await?.context("the backup is empty")?.to_vec();
+    pause.await;
     while let Some(part) = remote.continue_backup(&mut socket).await? {
         file.extend(part);
     }

@@ -1,4 +1,4 @@
-//! The trials in which an operator makes a mistake with a directory, or loses a new node.
+//! The trials in which an operator replaces or moves nodes, makes a mistake with a directory, or loses a new node.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -44,6 +44,8 @@ pub(super) struct Join {
     pub replaces: Cell<Option<NodeId>>,
     fatal_step: Cell<Option<JoinStep>>,
     died_as: Cell<Option<NodeId>>,
+    /// The power fails once, when the node has installed a snapshot for so many turns.
+    pub spared_turns_of_install: Cell<Option<usize>>,
 }
 
 impl Join {
@@ -51,7 +53,9 @@ impl Join {
     pub fn dies_in_turn(&self, raft: &Raft) -> bool {
         let dies = self.fatal_step.get().is_some_and(|step| JoinStep::of(raft) >= step);
         self.died_as.set(dies.then(|| raft.id()));
-        dies
+        let spared = self.spared_turns_of_install.get().filter(|_| raft.lacks_state());
+        spared.inspect(|turns| self.spared_turns_of_install.set(turns.checked_sub(1)));
+        dies || spared == Some(0)
     }
 }
 
@@ -79,6 +83,34 @@ pub(super) async fn replacement(world: &Rc<World>, machine: &Machine) -> Result<
         machine.join.replaces.set(lost);
     }
     // A cluster has not settled while it has a member without a machine.
+    Ok(settle(world).await?)
+}
+
+/// The operator removes a member, in half of the runs the newest one, and a new node joins.
+pub(super) async fn succession(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
+    let newest = world.members().into_iter().max_by_key(|member| member.id.get()).expect("a cluster has members");
+    let leaving = if world.below(2) == 0 { &newest } else { machine };
+    let id = leaving.id.get().expect("a member has an id");
+    leaving.health.may_leave.set(true);
+    let staying = world.members().into_iter().find(|member| member.number != leaving.number).expect("there are two");
+    let is_removed = async || world.remote(&staying).remove(id).await.is_ok() || !leaving.is_running();
+    require(world.within(30, is_removed).await, || format!("node {id} cannot be removed"))?;
+    world.removed.borrow_mut().insert(id);
+    settle(world).await?;
+    world.start(&world.add_machine(false));
+    Ok(settle(world).await?)
+}
+
+/// Two members come back on each other's machine, as pods do that have exchanged their addresses. Neither is a copy.
+pub(super) async fn exchange(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
+    let other = world.members().into_iter().find(|member| member.number != machine.number).expect("there are two");
+    machine.kill();
+    other.kill();
+    machine.disk.exchange_files(&other.disk);
+    machine.id.swap(&other.id);
+    machine.store.swap(&other.store);
+    world.start(machine);
+    sleep(Duration::from_millis(world.below(4_000) as u64)).await;
     Ok(settle(world).await?)
 }
 

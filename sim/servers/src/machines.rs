@@ -102,6 +102,8 @@ pub struct Machine {
     /// Its last turn as the leader.
     pub(super) led_at: Cell<Option<Duration>>,
     pub(super) inspection: RefCell<Inspection>,
+    /// Those of its latest process.
+    pub(super) settings: RefCell<Option<SharedSettings>>,
     /// For keys and nonces.
     entropy: RefCell<Dice>,
 }
@@ -321,6 +323,7 @@ impl World {
             power_losses: Cell::new(0),
             led_at: Cell::new(None),
             inspection: RefCell::default(),
+            settings: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
         if !self.scenario.has_wrong_clocks() {
@@ -414,6 +417,7 @@ impl World {
         let runtime = self.network.runtime(ip_of(machine.number), pace_percent as u32, machine.resources.clone());
         let files = machine.unlock().map_err(node::Error::from)?;
         let settings = self.settings(machine, join);
+        machine.settings.replace(Some(settings.clone()));
         let observer = ProcessObserver::new(self, machine);
         let jobs = Jobs::new(self, machine);
         let process =

@@ -24,7 +24,7 @@ use super::machines::{Machine, World};
 use super::run::settle;
 use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
-use super::{cancel, life_cycle, odd_node, overload, password, refusals};
+use super::{cancel, departure, lagging, life_cycle, odd_node, overload, password, refusals, reload};
 use crate::mixed::Failure;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
@@ -90,6 +90,16 @@ pub enum Trial {
     LastMajority,
     /// A node notices that its log has become shorter since a clean shutdown.
     CutLog,
+    /// A client leaves or is terminated in the middle of something. Its session ends, and commits nothing.
+    Departure,
+    /// A limit that is set while the server runs takes effect, and ends when it is lifted.
+    Reload,
+    /// A snapshot replaces the store of a follower, during a backup or with a power loss.
+    Lagging,
+    /// A new node joins after a member was removed.
+    Succession,
+    /// Two members exchange their addresses.
+    Exchange,
 }
 
 /// Each trial with its name, and its chance in parts per million. Those that take long are rare.
@@ -122,6 +132,11 @@ const TRIALS: &[(Trial, &str, u32)] = &[
     (Trial::NeedlessReplacement, "needless-replacement", 80_000),
     (Trial::LastMajority, "last-majority", 150_000),
     (Trial::CutLog, "cut-log", 150_000),
+    (Trial::Departure, "departure", 400_000),
+    (Trial::Reload, "reload", 150_000),
+    (Trial::Lagging, "lagging", 300_000),
+    (Trial::Succession, "succession", 250_000),
+    (Trial::Exchange, "exchange", 250_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -154,7 +169,12 @@ impl Trial {
 
     pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
         let least_members = match self {
-            Self::OldImage | Self::Divergence | Self::Replacement | Self::LastMajority | Self::CutLog => 3,
+            Self::OldImage
+            | Self::Divergence
+            | Self::Replacement
+            | Self::LastMajority
+            | Self::CutLog
+            | Self::Lagging => 3,
             Self::Handover
             | Self::NoQuorum
             | Self::Copy
@@ -163,11 +183,18 @@ impl Trial {
             | Self::FailedJoin
             | Self::Copies
             | Self::NeedlessReplacement
+            | Self::Succession
+            | Self::Exchange
             | Self::EmptyFounder => 2,
             _ => 1,
         };
-        // With the usual retention, records stay for millions of entries.
-        if world.members().len() < least_members || self == Self::Expiry && world.scenario.retention > 10 {
+        let takes_too_long = match self {
+            // With the usual retention, records stay for millions of entries.
+            Self::Expiry => world.scenario.retention > 10,
+            Self::Lagging => world.scenario.raft_log_size > lagging::MOST_LOG_BYTES,
+            _ => false,
+        };
+        if world.members().len() < least_members || takes_too_long {
             return Ok(());
         }
         world.record.note(format!("trial: {}", self.name()));
@@ -189,6 +216,11 @@ impl Trial {
             Self::NeedlessReplacement => refusals::needless_replacement(world, &machine).await,
             Self::LastMajority => refusals::last_majority(world).await,
             Self::CutLog => refusals::cut_log(world, &machine).await,
+            Self::Succession => life_cycle::succession(world, &machine).await,
+            Self::Exchange => life_cycle::exchange(world, &machine).await,
+            Self::Departure => departure::hold(world, &machine).await,
+            Self::Reload => reload::hold(world, &machine).await,
+            Self::Lagging => lagging::hold(world).await,
             Self::Garbage => garbage(world, &machine).await,
             Self::Overload => overload::hold(world, &machine).await,
             Self::Orphans => orphans(world, &machine).await,

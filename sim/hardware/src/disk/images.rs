@@ -61,6 +61,20 @@ impl SimDisk {
         Some(Damage { path: file.to_owned(), offset, len, text: "missing in a copy".to_owned() })
     }
 
+    /// Each of the two disks gets the files of the other one, as if they had changed their machines.
+    ///
+    /// # Panics
+    ///
+    /// If a process runs.
+    pub fn exchange_files(&self, other: &Self) {
+        let (mut own, mut other) = (self.state.borrow_mut(), other.state.borrow_mut());
+        assert!(!own.running && !other.running, "disks are exchanged while no process runs");
+        std::mem::swap(&mut own.names, &mut other.names);
+        std::mem::swap(&mut own.old_blocks, &mut other.old_blocks);
+        own.recount();
+        other.recount();
+    }
+
     fn replace(&self, image: SavedImage) {
         let mut state = self.state.borrow_mut();
         assert!(!state.running, "a disk is replaced while no process runs");
