@@ -129,6 +129,7 @@ impl Change<'_> {
         let (rows, after) = self.some_rows(table, first)?;
         let (mut has_written, mut waits) = (false, false);
         for (key, row) in rows {
+            self.context().count_row(0)?;
             let writes = if waits { Vec::new() } else { self.lacking(table, index, generated, &key, row)? };
             let is_busy = others == Others::Writers && !self.try_locks(&writes);
             // Writers would queue behind each lock of a step that waits. So it waits for one row only.

@@ -35,10 +35,15 @@ pub(crate) fn merge(merge: &Merge, writing: &mut Writing<'_>) -> Result<u64> {
     let ((parts, _ahead), mut seen) = (writing.collect(table, source)?, Seen::keys(writing));
     let is_in_file = parts.again().is_some();
     for row in parts.again().into_iter().flat_map(Spool::rows) {
+        writing.checkpoint()?;
         actions.meet(&row?, &mut seen)?;
     }
-    for rows in parts.again().into_iter().flatten() {
-        remove_old(table, &actions.checked(rows?, writing)?, writing.txn)?;
+    if let Some(first_pass) = parts.again() {
+        let targets = actions.targets.iter().map(|target| Cow::Owned(target.without_effects())).collect();
+        let unchecked = Actions { merge, targets };
+        for rows in first_pass {
+            remove_old(table, &unchecked.checked(rows?, writing)?, writing.txn)?;
+        }
     }
     let mut count = 0;
     for rows in parts {
