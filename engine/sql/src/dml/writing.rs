@@ -46,7 +46,7 @@ pub(crate) struct Writing<'a> {
     /// Whether it has come to the actions of foreign keys.
     pub(super) is_in_actions: bool,
     pub(super) command: Command,
-    /// For the bits of `command`.
+    /// For the bits of `command`, and the rows that the parts of a WITH have returned.
     memory: Option<Reservation>,
     /// The lock that the present UPDATE takes on a row before it knows the new values.
     update_mode: Mode,
@@ -93,6 +93,11 @@ impl<'a> Writing<'a> {
         environment: Environment<'a>,
     ) -> Self {
         Self { reader: Some(reader), start: Some(reader.savepoint()), ..Self::new(writer, params, environment) }
+    }
+
+    /// The reservation that lasts until the statement ends.
+    pub fn memory(&mut self) -> &mut Reservation {
+        self.memory.get_or_insert_with(|| self.environment.reservation())
     }
 
     pub(super) fn is_watched(&self) -> bool {

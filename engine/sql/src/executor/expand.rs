@@ -29,7 +29,14 @@ fn start(call: &Expr, row: &[Value], env: Env<'_>) -> Result<Values, Failure> {
     let Expr::Call(function, args) = call else { return Ok(Box::new(std::iter::empty())) };
     let args = args.iter().map(|arg| env.evaluate(arg, Tuple::of(row))).collect::<Result<Vec<_>, _>>()?;
     if let Function::Routine(called) = function {
-        return Ok(Box::new(env.ctx.call(called, args)?.into_iter().map(Ok)));
+        // A routine returns all its rows at once, and they stay for as long as a slow client takes to fetch them.
+        let rows = env.ctx.call(called, args)?;
+        let reservation =
+            env.ctx.host_memory.keep(rows.iter().map(|row| size_of::<Value>() + row.heap_size()).sum())?;
+        return Ok(Box::new(rows.into_iter().map(move |row| {
+            let _lasts = &reservation;
+            Ok(row)
+        })));
     }
     env.ctx.touch(args.iter().map(Value::shallow_size).sum())?;
     function.rows(env.ctx.caller(), &args.iter().collect::<Vec<_>>())

@@ -202,12 +202,19 @@ impl Plan {
     pub fn execute(&self, params: &[Value], txn: &mut dyn Transaction, environment: Environment<'_>) -> Result<Output> {
         let catalog = self.catalog_for_check(txn)?;
         let savepoint = txn.savepoint();
+        // The result waits while the writes of functions move into the transaction, and while deferred constraints are checked.
+        let mut memory = None;
+        let mut hold = |output: &Output| {
+            if let Output::Select { rows, .. } | Output::Returning { rows, .. } = output {
+                memory.insert(environment.reservation()).force(rows.iter().map(|row| executor::size_of_row(row)).sum());
+            }
+        };
         let mut result = match &self.interpreter {
             Some(interpreter) => Run::within(environment, interpreter, |run, environment| {
                 let _nested = run.enter(self.levels)?;
                 run.unseen_writes.in_statement(|| {
                     if self.calls_volatile {
-                        with_writers(txn, |txn| self.run(params, txn, environment))
+                        with_writers(txn, |txn| self.run(params, txn, environment).inspect(&mut hold))
                     } else {
                         self.run(params, txn, environment)
                     }
@@ -219,7 +226,7 @@ impl Plan {
             && !txn.notes().is_empty()
             && !environment.variables.and_then(Variables::inputs).is_some_and(Inputs::is_in_transaction)
         {
-            result = result.and_then(|output| ddl::before_commit(txn).map(|()| output));
+            result = result.inspect(hold).and_then(|output| ddl::before_commit(txn).map(|()| output));
         }
         if engine_base::check::is_on() {
             result = result

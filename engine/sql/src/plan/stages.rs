@@ -59,7 +59,9 @@ pub(super) fn run(
             Step::Run(at) => {
                 if let Output::Select { rows, .. } | Output::Returning { rows, .. } = stages[at].run(writing)? {
                     let rows = rows.into_iter().map(|values| Value::Record(Arc::new(Record { names: None, values })));
-                    writing.params.to_mut()[first + at] = Value::Array(rows.collect());
+                    let rows = Value::Array(rows.collect());
+                    writing.memory().add(rows.heap_size())?;
+                    writing.params.to_mut()[first + at] = rows;
                 }
             }
             Step::End => writing.end_part()?,
