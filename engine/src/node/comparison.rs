@@ -11,6 +11,9 @@
 //! | a majority of the voters has one | is outvoted if it has another one, even as the leader |
 //! | there is no such majority | is disputed if the leader has another one |
 //!
+//! On a slow disk, a step can take so long that the nodes elect another leader, which begins to compare again. So each election during a
+//! round halves the steps of a node, and they double again after each [`CALM`] election timeouts.
+//!
 //! A node that is outvoted or recovers gives no checksum. So a majority always remains from which the others can recover.
 
 use std::collections::BTreeMap;
@@ -22,9 +25,11 @@ use super::{Error, Node, ReplicaState};
 use crate::mvcc::{self, Checksum, ChecksumScan, Version};
 use crate::raft::{NodeId, Role, Term};
 
+const LEAST_STEP_BYTES: usize = 512;
+
 knob! {
     /// How many bytes a node reads in a tick. Small in tests, so that a few rows take several steps.
-    STEP_BYTES = "node.comparison_step", if cfg!(test) { 512 } else { 128 << 10 }, at least 512
+    STEP_BYTES = "node.comparison_step", if cfg!(test) { 512 } else { 128 << 10 }, at least LEAST_STEP_BYTES
 }
 
 knob! {
@@ -37,6 +42,9 @@ knob! {
 const SHORT_PAUSE: u64 = 2;
 const PAUSE: u64 = 10;
 const PATIENCE: u64 = 20;
+
+/// In election timeouts, which is five minutes on a server.
+const CALM: u64 = 600;
 
 /// After a pass, the leader pauses for so many ticks for each step that it has taken.
 const PAUSE_PER_STEP: u64 = 9;
@@ -66,6 +74,10 @@ pub(super) struct Comparison {
     next_tick: u64,
     /// The steps that this node has taken in the present pass.
     steps: u64,
+    /// How often its steps are halved.
+    halvings: u32,
+    /// The term of its last step, and the tick until which an election counts as a result of that step.
+    last_step: Option<(Term, u64)>,
     /// Whether a peer has returned during the present pass, and so may have missed some of its slices.
     is_pass_incomplete: bool,
     /// The key up to which all slices of the present pass have agreed.
@@ -89,6 +101,10 @@ enum Phase {
 impl Comparison {
     pub fn note(&mut self, from: NodeId, round: RoundId, checksum: Option<Checksum>) {
         self.answers.insert(from, (round, checksum));
+    }
+
+    fn step_bytes(&self) -> usize {
+        (STEP_BYTES.get() >> self.halvings).max(LEAST_STEP_BYTES)
     }
 
     fn has_answered(&self, node: NodeId, round: RoundId) -> bool {
@@ -115,6 +131,12 @@ impl Node {
 
     pub(super) fn tick_comparison(&mut self) -> Result<(), Error> {
         let (leader, now) = (self.config.id, self.gateway.now);
+        if let Some((_, until)) = self.comparison.last_step.take_if(|(term, _)| *term != self.raft.term()) {
+            self.comparison.halvings += u32::from(now <= until && self.comparison.step_bytes() > LEAST_STEP_BYTES);
+        }
+        if now.is_multiple_of(self.election_timeouts(CALM)) {
+            self.comparison.halvings = self.comparison.halvings.saturating_sub(1);
+        }
         if self.raft.role() != Role::Leader {
             self.comparison.next_tick = now + self.election_timeouts(SHORT_PAUSE);
         } else if self.comparison.round.is_none()
@@ -149,6 +171,8 @@ impl Node {
 
     fn continue_scan(&mut self) -> Result<(), Error> {
         let deadline = self.gateway.now + self.election_timeouts(PATIENCE);
+        let blamed_until = self.gateway.now + self.election_timeouts(2 * SHORT_PAUSE);
+        let step_bytes = self.comparison.step_bytes();
         let Some(Round { id, slice, phase }) = &mut self.comparison.round else { return Ok(()) };
         let Phase::Scanning(scan) = phase else { return Ok(()) };
         let is_unfit =
@@ -159,7 +183,8 @@ impl Node {
             return Ok(());
         } else {
             self.comparison.steps += 1;
-            match self.machine.store().continue_checksum(scan, STEP_BYTES.get()) {
+            self.comparison.last_step = Some((id.term, blamed_until));
+            match self.machine.store().continue_checksum(scan, step_bytes) {
                 Ok(None) => return Ok(()),
                 Ok(checksum) => checksum,
                 Err(mvcc::Error::SnapshotTooOld { .. }) => None,
