@@ -43,7 +43,7 @@ impl Camera {
             logs: vec![[0; 4]; places],
             roles: vec![("", 0); places],
             probes: BTreeMap::new(),
-            witness: without_step_checks(|| OrreryWitness::new(nodes, has_locks)),
+            witness: without_traces(|| OrreryWitness::new(nodes, has_locks)),
         }
     }
 
@@ -72,10 +72,10 @@ impl Camera {
     }
 }
 
-/// A witness runs code of the engine. Its passes must not count for the step checks that run only now and then: other reads of the
-/// nodes would be checked, and the filmed run would go another way.
-fn without_step_checks<T>(observe: impl FnOnce() -> T) -> T {
-    knobs::with(&[(knobs::SKIP_CHECKS, 1)], observe)
+/// A witness runs code of the engine, and the filmed run must not go another way for that. So its passes do not count for the step
+/// checks that run only now and then, and its scans tell no store where it has runs of deleted keys.
+fn without_traces<T>(observe: impl FnOnce() -> T) -> T {
+    knobs::with(&[(knobs::SKIP_CHECKS, 1), ("mvcc.vacant_run", u32::MAX as usize)], observe)
 }
 
 /// The target of the log's lines about what the nodes do. It is below `engine`, so `RUST_LOG=engine=debug` selects it.
@@ -126,7 +126,7 @@ impl Universe {
             return;
         }
         // The borrow must end before `film`, which needs the camera too.
-        let said = self.camera.borrow_mut().as_mut().map(|camera| without_step_checks(|| say(&mut camera.witness)));
+        let said = self.camera.borrow_mut().as_mut().map(|camera| without_traces(|| say(&mut camera.witness)));
         for what in said.unwrap_or_default() {
             self.film(Some(node), what);
         }
