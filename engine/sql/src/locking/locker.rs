@@ -27,7 +27,7 @@ knob! {
 }
 
 knob! {
-    /// After so many of its first grants of locks, a statement runs again although its result stands. That must not show.
+    /// After so many of its first grants of locks, a statement runs again although nothing has changed. That must not show.
     FORCED_RERUNS = "locks.forced_reruns", 0, at least 0
 }
 
@@ -216,7 +216,8 @@ impl Locker {
                 progress.known.escalates |= progress.grants > 3 && asked.len() > LARGE.get();
                 (progress.granted, progress.known.was_granted) = (asked, true);
                 let has_stale_values = variables.inputs().is_some_and(Inputs::has_stale_values);
-                let is_forced = progress.grants <= FORCED_RERUNS.get() && !has_streamed(txn);
+                let is_forced =
+                    progress.grants <= FORCED_RERUNS.get() && txn.snapshot() == store.applied() && !has_streamed(txn);
                 if progress.stands(txn, is_alone, stale_before, store)? && !has_stale_values && !is_forced {
                     return Ok(Next::Done);
                 }

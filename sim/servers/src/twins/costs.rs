@@ -26,6 +26,10 @@ const FACTOR: isize = 3;
 /// For the batches and buffers of a job, which do not grow with its rows. A sort that spills and passes its rows on has 2,085 KiB.
 const SLACK_BYTES: isize = 2_304 << 10;
 
+/// Memory is uncounted if it stays so for this many steps. For a step or two, one owner can have given its reservation back before the
+/// next one has made its own: a routine and its caller, or a job and its connection.
+const LASTING_STEPS: usize = 3;
+
 /// Between two steps, a job looks at about a thousand rows.
 const MOST_ALLOCATIONS_OF_STEP: u64 = 200_000;
 
@@ -96,7 +100,7 @@ impl Costs {
             process,
             first_bytes: heap::usage().bytes,
             least_counted: usize::MAX,
-            last: (0, 0),
+            latest: [(0, 0); LASTING_STEPS],
             steps: self.steps.get(),
         }
     }
@@ -109,8 +113,8 @@ pub struct Meter {
     first_bytes: isize,
     /// After any step so far. That includes the fixed amount which a job reserves for buffers that are small here.
     least_counted: usize,
-    /// The bytes that were allocated and counted after the last step.
-    last: (isize, isize),
+    /// The bytes that were allocated and counted after each of the latest steps.
+    latest: [(isize, isize); LASTING_STEPS],
     /// What [`Costs::steps`] is as long as no other job takes a step.
     steps: u64,
 }
@@ -127,13 +131,14 @@ impl Meter {
         let (after, used) = (heap::usage(), self.budget.used());
         self.least_counted = self.least_counted.min(used);
         let memory = (after.bytes - self.first_bytes, (used - self.least_counted).cast_signed());
-        // At its last stop, a job has given its reservations back, and the connection has not yet taken the transaction over.
-        let earlier = std::mem::replace(&mut self.last, memory);
+        self.latest.rotate_left(1);
+        self.latest[0] = memory;
+        let lasting = self.latest.into_iter().min_by_key(|memory| excess(*memory)).expect("there are several");
         // The heap and the budget are those of all jobs, so a job is judged only while it runs alone.
         let is_alone = costs.steps.replace(costs.steps.get() + 1) == self.steps;
         self.steps += 1;
-        if is_alone && stop.is_some() && excess(earlier) > excess(costs.memory.get()) {
-            costs.memory.set(earlier);
+        if is_alone && stop.is_some() && excess(lasting) > excess(costs.memory.get()) {
+            costs.memory.set(lasting);
         }
         costs.longest_step.update(|longest| longest.max(after.allocations - before.allocations));
         costs.work.borrow_mut().entry(self.process).or_default().steps += 1;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use engine::sql::SqlState;
-use sql_programs::{Answer, Answers, Kind, Step, raised};
+use sql_programs::{Answer, Answers, Kind, Step};
 
 use super::host::Host;
 use super::play::Expected;
@@ -145,11 +145,13 @@ static RULES: &[Rule] = &[
     }),
     Rule {
         name: "late-notification",
-        reason: "A notification reaches another node a little later.",
+        reason: "A notification reaches another node a little later. So can that of a statement whose wait has just ended.",
         then: Then::GoesOn,
         applies: |case| {
             let [ours, plain] = case.heard;
-            *case.kind == Kind::Notifications && case.host.world.members().len() > 1 && plain.starts_with(ours)
+            let has_raced = case.expected.iter().any(|step| step.answers.contains(&Answer::Waits));
+            let is_late = (has_raced || case.host.world.members().len() > 1) && plain.starts_with(ours);
+            *case.kind == Kind::Notifications && (is_late || has_raced && ours.starts_with(plain))
         },
     },
     ends(
@@ -179,19 +181,26 @@ static RULES: &[Rule] = &[
         },
     ),
     ends(
-        "undone-writes-after-a-wait",
-        "If a handler has undone all writes of a statement, its first run stands after a wait. A forced rerun sees newer rows.",
+        "values-of-a-failed-wait",
+        "A statement may draw from a sequence before or after it waits, and then fail.",
         |case| {
-            let has_caught =
-                case.plain().reply().is_some_and(|reply| raised(reply).any(|notice| notice.starts_with("dp caught")));
-            let has_waited =
-                case.expected.iter().nth_back(1).is_some_and(|before| before.answers[case.session] == Answer::Waits);
-            *case.kind == Kind::RaisedNotices && has_caught && has_waited
+            let has_failed = |[before, after]: &[Expected; 2]| {
+                before.answers.iter().zip(&after.answers).any(|(before, after)| {
+                    *before == Answer::Waits && (after.code().is_some() || *after == Answer::Idle)
+                })
+            };
+            matches!(case.kind, Kind::Results | Kind::RaisedNotices)
+                && case.program_has("nextval('s')|serial|IDENTITY")
+                && ["val(", "FROM s", "*"].iter().any(|shows_values| case.statement().contains(shows_values))
+                && case.expected.array_windows().any(has_failed)
         },
     ),
-    ends("order-of-a-join", "The plan decides in which order MERGE meets its rows.", |case| {
-        case.statement().contains("USING generate_series")
-            && matches!(case.kind, Kind::RaisedNotices | Kind::Errors([Some(_), Some(_)]))
+    ends("rows-in-memory", "The rows that a recursive UNION has seen must fit into work_mem.", |case| {
+        case.ours_is(&["53200"]) && case.statement().contains("WITH RECURSIVE")
+    }),
+    ends("order-of-a-join", "The plan decides in which order a join or MERGE meets its rows.", |case| {
+        ["USING generate_series", " JOIN "].iter().any(|join| case.statement().contains(join))
+            && matches!(case.kind, Kind::RaisedNotices | Kind::Notifications | Kind::Errors([Some(_), Some(_)]))
     }),
     ends(
         "blocks-of-a-sequence",

@@ -98,6 +98,12 @@ impl Case<'_> {
         self.replies().is_some_and(|[ours, theirs]| results(ours) > results(theirs))
     }
 
+    /// Whether the session has set no role, as far as its steps tell.
+    pub fn is_superuser(&self) -> bool {
+        let last = self.sent(self.session).find(|(_, text)| has(text, "SET ROLE|SET LOCAL ROLE"));
+        last.is_none_or(|(_, text)| text == "RESET ROLE")
+    }
+
     pub fn has_waited(&self) -> bool {
         self.sent(self.session).next().is_some_and(|(at, _)| at + 1 < self.steps.len())
     }

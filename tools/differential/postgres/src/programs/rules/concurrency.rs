@@ -4,6 +4,8 @@ use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, S
 use crate::programs::case::Case;
 use sql_programs::{Answer, Kind, Reply, raised};
 
+const LOCKS_B: &str = "LOCK TABLE b|INDEX i ON b|ON b FOR EACH|ON b EXECUTE|ON b REFERENCING";
+
 pub(super) static RULES: &[Rule] = &[
     ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
         case.has_waited() && case.another_session_has_waited()
@@ -36,6 +38,11 @@ pub(super) static RULES: &[Rule] = &[
                 case.is("23503|23505", "success") || case.is("success", "40001") && case.statement_has("DO NOTHING");
             differs && case.transaction_has(FIXED_SNAPSHOT) && case.concurrent_has(WRITE)
         },
+    ),
+    ends(
+        "dangerous-structure",
+        "PostgreSQL aborts a serializable transaction that only might become part of a cycle.",
+        |case| case.is("*", "40001 read/write dependencies"),
     ),
     ends(
         "deferrable-key",
@@ -134,14 +141,18 @@ pub(super) static RULES: &[Rule] = &[
                 || runs_code && case.has_step("$$", "UPDATE b|INTO b");
             let waits = *case.kind == Kind::MissingWait
                 && case.other_transaction_has("FOR UPDATE|SET id|DELETE FROM a|TABLE a|SET u");
-            is_twice && (waits || case.is("*", "23503 insert or update") && case.statement_has(REMOVAL_OF_PARENT))
+            let other_is_twice =
+                case.other_transaction_has("UPDATE b|INTO b") && case.has_step("$$", "UPDATE b|INTO b");
+            *case.kind == Kind::MissingWait && other_is_twice && case.statement_has("TABLE a")
+                || is_twice
+                    && (waits || case.is("*", "23503 insert or update") && case.statement_has(REMOVAL_OF_PARENT))
         },
     ),
     ends(
         "passes-without-writing",
         "DO NOTHING waits for no update of the row, and an action without rows locks no table.",
         |case| {
-            let locks_table = case.statement_has("LOCK TABLE b") || case.other_transaction_has("LOCK TABLE b");
+            let locks_table = case.statement_has(LOCKS_B) || case.other_transaction_has(LOCKS_B);
             *case.kind == Kind::MissingWait
                 && (case.statement_has("DO NOTHING")
                     || locks_table && case.program_has(ACTION) && case.program_has(REMOVAL_OF_PARENT))
@@ -153,7 +164,8 @@ pub(super) static RULES: &[Rule] = &[
         |case| {
             let sees_more = |case: &Case<'_>| {
                 let reads_more = case.statement_has("(SELECT |WITH x|peek(|poke(|FROM b WHERE b.id|JOIN b|DO $$|CALL ");
-                case.has_waited() && (reads_more || case.concurrent_has("SET id = |INSERT "))
+                case.has_waited()
+                    && (reads_more || case.statement_has("pg_notify(") || case.concurrent_has("SET id = |INSERT "))
             };
             sees_more(case) || case.is_about_rows() && case.now_or_at_a_write(sees_more)
         },

@@ -1,7 +1,7 @@
 //! The differences from PostgreSQL that are tolerated, each with a name and its reason.
 //!
 //! Tolerances have a direction. Orrery may refuse, wait or abort where PostgreSQL goes on. It may go on where PostgreSQL waits or fails
-//! only for the reasons below, and never where PostgreSQL denies a privilege, with one exception for sequences.
+//! only for the reasons below, and never where PostgreSQL denies a privilege, with exceptions for sequences and for superusers.
 //!
 //! A rule recognises its circumstances by the errors and the locks that the servers name, and by the words of `programs.txt`. So it can
 //! excuse more than its reason says. The summary counts each rule.
@@ -44,8 +44,10 @@ pub fn find(case: &Case<'_>) -> Option<&'static Rule> {
 }
 
 fn find_for_answers(case: &Case<'_>) -> Option<&'static Rule> {
-    let lacks_a_check =
-        case.is("success", "42501 permission denied") && !case.is("*", DENIED_SEQUENCE) && case.has_run_further();
+    let lacks_a_check = case.is("success", "42501 permission denied")
+        && !case.is("*", DENIED_SEQUENCE)
+        && !refusals::is_superuser_in_view(case)
+        && case.has_run_further();
     let is_endless = case.answers[0] == &Answer::Endless && case.answers[1] != &Answer::Endless;
     let is_grave = is_endless || case.is("XX", "*") || lacks_a_check;
     all().find(|rule| !is_grave && (rule.applies)(case))

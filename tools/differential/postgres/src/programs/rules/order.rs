@@ -17,7 +17,7 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends("portal-that-has-run", "The portal of a write cannot be executed again after its last row.", |case| {
-        case.is("55000 has run already", "*") && case.program_has("RETURNING")
+        case.is("55000 has run already", "*") && (case.program_has("RETURNING") || case.is("*", "25P02"))
     }),
     ends(
         "prepared-names",
@@ -38,8 +38,19 @@ pub(super) static RULES: &[Rule] = &[
     ends("rows-of-a-condition", "The plan decides for which rows a condition or a constant is evaluated.", |case| {
         matches!(case.kind, Kind::Errors(_))
             && (case.is(OF_ARITHMETIC, "*") || case.is("*", OF_ARITHMETIC))
-            && (case.has_step("VIEW w AS", " WHERE ") || case.statement_has("6 / (|least("))
+            && (case.has_step("VIEW w AS", " WHERE ")
+                || case.statement_has("6 / (|least(")
+                || case.is("success", "*") && case.statement_has("calc("))
     }),
+    ends(
+        "order-of-policies",
+        "One permissive policy is enough, so the effects of another one may not happen.",
+        |case| {
+            (case.is("success", OF_ROWS) || *case.kind == Kind::Leftovers)
+                && case.has_step("POLICY", "FROM w")
+                && case.has_step("VIEW w AS", EFFECT)
+        },
+    ),
     ends("check-of-a-skipped-row", "PostgreSQL checks a new row before it notices that the old one is gone.", |case| {
         let has_drawn =
             *case.kind == Kind::Leftovers && case.has_step("CHECK (", "val(|poke(") && case.program_has("WITH x");

@@ -1,6 +1,7 @@
 //! Rules for what only one of the servers refuses.
 
 use super::{ACTION, DENIED_SEQUENCE, EFFECT, REMOVAL_OF_PARENT, ROUTINE, Rule, SEVERAL_ROWS, ends};
+use crate::programs::case::Case;
 use sql_programs::{Answer, Kind};
 
 pub(super) static RULES: &[Rule] = &[
@@ -37,8 +38,11 @@ pub(super) static RULES: &[Rule] = &[
     ),
     ends(
         "mutable-domain",
-        "An index or generated column cannot cast to a domain whose check is not immutable.",
-        |case| case.is("42P17 is not immutable", "*") && case.statement_has("::d"),
+        "If the check of a domain is not immutable, an index cannot cast to it, and a value that is assigned again can fail it.",
+        |case| {
+            case.is("42P17 is not immutable", "*") && case.statement_has("::d")
+                || case.is("23514 domain", "success") && case.has_step("ALTER DOMAIN d ADD", "current_user")
+        },
     ),
     ends(
         "orphan-of-a-trigger",
@@ -70,6 +74,11 @@ pub(super) static RULES: &[Rule] = &[
         "endless-on-postgres",
         "The program takes exponential time, so PostgreSQL gives no answer to compare.",
         |case| case.answers[1] == &Answer::Endless,
+    ),
+    ends(
+        "superuser-in-a-view",
+        "A superuser reads a view also if its owner may not read its tables.",
+        is_superuser_in_view,
     ),
     ends("sequence-of-a-column", "Whoever may insert into a table may use the sequences of its columns.", |case| {
         case.is("*", DENIED_SEQUENCE)
@@ -106,3 +115,10 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
 ];
+
+pub(super) fn is_superuser_in_view(case: &Case<'_>) -> bool {
+    case.is("*", "42501 permission denied for table")
+        && case.is_superuser()
+        && case.statement_has("FROM w|FROM dp.w")
+        && !case.statement_has(ROUTINE)
+}
