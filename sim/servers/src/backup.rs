@@ -47,7 +47,7 @@ pub(super) async fn restore_with_pause(
 async fn take(world: &World, machine: &Machine, pause: impl Future<Output = ()>) -> anyhow::Result<Vec<u8>> {
     let remote = world.remote(machine);
     let mut socket = world.runtime.timeout(PATIENCE, remote.begin_backup(false)).await.context("no connection")??;
-    let mut file = remote.continue_backup(&mut socket).await?.context("the backup is empty")?.to_vec();
+    let mut file = remote.continue_backup(&mut socket).await?.context("the backup is empty")?;
     pause.await;
     while let Some(part) = remote.continue_backup(&mut socket).await? {
         file.extend(part);
