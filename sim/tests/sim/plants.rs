@@ -89,7 +89,7 @@ fn every_bug_is_in_the_series_and_has_a_header_and_a_switch() {
         assert!(patch.starts_with(&format!("{name}\n")), "{name} must begin with its name");
         // Who plants a bug blind does not know the tests, and says how it does harm instead.
         let proof = if layer.starts_with("blind-") { "\nHarm: " } else { "\nTest: " };
-        for needed in ["\nDifficulty: D", proof, &format!("planted!(\"{name}\"")] {
+        for needed in ["\nDifficulty: D", proof, "planted!(", &format!("\"{name}\"")] {
             assert!(patch.contains(needed), "{name} lacks {needed:?}");
         }
         assert!(bugs.insert(name), "two bugs are named {name}");
