@@ -271,8 +271,9 @@ impl<H: Host> Server<H> {
 
     async fn quit(&mut self, session: usize) -> Result<(), Error> {
         let mut operator = self.signal(session, "pg_terminate_backend").await?;
+        // The drop of its temporary tables may go on waiting for another session, under the same process id.
         let is_gone = format!(
-            "SELECT count(*) FROM (SELECT pid FROM pg_stat_activity UNION ALL SELECT pid FROM pg_locks) t WHERE pid = {}",
+            "SELECT count(*) FROM (SELECT pid FROM pg_stat_activity UNION ALL SELECT pid FROM pg_locks WHERE granted) t WHERE pid = {}",
             self.pid(session)
         );
         let wait = async {

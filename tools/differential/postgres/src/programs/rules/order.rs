@@ -127,7 +127,10 @@ pub(super) static RULES: &[Rule] = &[
         "A write draws from sequences for all its rows before its triggers, checks and RETURNING use them for the first.",
         |case| {
             let draws_ahead = |case: &Case<'_>| {
-                let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
+                let calls =
+                    case.statement().matches("poke(").count() * usize::from(case.has_step("FUNCTION poke", "val("));
+                let draws =
+                    case.statement().matches("val(").count() + calls + usize::from(case.has_step("DEFAULT", "val("));
                 let others_look = draws > 1
                     || case.statement_has("last_value|peek(")
                     || case.has_step("WHEN (|CHECK (|fire_|POLICY", "val(|poke(|last_value|peek(");
