@@ -36,6 +36,8 @@ pub struct Statement {
     pub is_in_the_past: bool,
     /// Whether it fails inside a transaction.
     pub refuses_transaction: bool,
+    /// Whether it has no effect outside of a transaction.
+    pub is_local: bool,
     /// Whether no implicit transaction begins for it.
     pub runs_alone: bool,
     /// Whether it is a series of transactions if it runs alone.
@@ -65,6 +67,7 @@ impl Statement {
             writes,
             is_in_the_past,
             refuses_transaction,
+            is_local: statement.is_local(),
             runs_alone,
             takes_steps: statement.takes_steps(),
             description: None,
@@ -88,6 +91,7 @@ impl Statement {
             writes: false,
             is_in_the_past: false,
             refuses_transaction: false,
+            is_local: false,
             runs_alone: false,
             takes_steps: false,
             description: None,

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use engine::sql::client::statements as statements_of;
 use engine::sql::types::Value;
-use engine::sql::{Kind, Notice, Setting, Severity, SqlState};
+use engine::sql::{Kind, Notice, Severity, SqlState};
 
 use crate::client::{MAX_PARSED_BYTES, Statement};
 use crate::command::Command;
@@ -264,9 +264,7 @@ impl<'w> Conversation<'w> {
             Kind::Commit | Kind::Rollback if !begun => {
                 Some((SqlState::NO_ACTIVE_TRANSACTION, "there is no transaction in progress"))
             }
-            Kind::Set(Setting { local: true, .. }) | Kind::SetTransaction { session: false, .. }
-                if self.session.status() == Status::Idle =>
-            {
+            _ if statement.is_local && self.session.status() == Status::Idle => {
                 Some((SqlState::NO_ACTIVE_TRANSACTION, "the statement has no effect outside of a transaction"))
             }
             _ => None,

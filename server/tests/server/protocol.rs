@@ -453,7 +453,12 @@ fn the_client_is_warned_of_useless_transaction_statements() {
     let (mut raw, _) = Raw::session(&server);
     for (sql, wanted) in [
         ("COMMIT", "WARNING:25P01 [COMMIT] Idle"),
+        ("SET LOCAL work_mem = '8MB'", "WARNING:25P01 [SET] Idle"),
+        ("SET LOCAL ROLE NONE", "WARNING:25P01 [SET] Idle"),
+        ("SET LOCAL SESSION AUTHORIZATION DEFAULT", "WARNING:25P01 [SET] Idle"),
+        ("SET CONSTRAINTS ALL DEFERRED", "WARNING:25P01 [SET CONSTRAINTS] Idle"),
         ("BEGIN", "[BEGIN] Transaction"),
+        ("SET LOCAL ROLE NONE", "[SET] Transaction"),
         ("BEGIN", "WARNING:25001 [BEGIN] Transaction"),
         ("SELECT 1 / 0", "ERROR:22012 Error"),
         ("COMMIT", "[ROLLBACK] Idle"),

@@ -115,6 +115,20 @@ impl Statement {
         matches!(&self.node, Node::Manage(statement) if matches!(statement.what, Managed::AlterSystem(_)))
     }
 
+    /// Whether all that the statement does ends with its transaction, as with SET LOCAL.
+    #[doc(hidden)]
+    pub fn is_local(&self) -> bool {
+        match &self.node {
+            Node::Transaction(kind) => {
+                matches!(kind, Kind::Set(Setting { local: true, .. }) | Kind::SetTransaction { session: false, .. })
+            }
+            Node::Manage(statement) => {
+                matches!(statement.what, Managed::SetUser(Setting { local: true, .. }) | Managed::SetConstraints { .. })
+            }
+            _ => false,
+        }
+    }
+
     /// Whether the statement is a series of transactions, unless it runs within one.
     #[inline]
     #[doc(hidden)]

@@ -51,7 +51,9 @@ impl Deferred {
 
 impl Model {
     pub fn deferred(&mut self, deferred: Deferred) -> Outcome<&'static str> {
-        if !matches!(deferred, Deferred::SetMode { .. }) {
+        if matches!(deferred, Deferred::SetMode { .. }) {
+            self.warn_if_alone();
+        } else {
             self.check_writable()?;
         }
         let constraint = &mut self.session.state.constraint;
