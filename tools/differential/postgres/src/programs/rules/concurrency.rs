@@ -121,6 +121,15 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends(
+        "lastval-without-a-lock",
+        "lastval() reads only its session, and waits for no change of the sequence.",
+        |case| {
+            *case.kind == Kind::MissingWait
+                && (case.statement_has("lastval(") || case.statement_has(ROUTINE) && case.has_step("$$", "lastval("))
+                && case.other_transaction_has("RESTART|SEQUENCE")
+        },
+    ),
+    ends(
         "same-type",
         "PostgreSQL builds a foreign key anew, and locks both tables, although a column keeps its type.",
         |case| {

@@ -5,6 +5,7 @@ use crate::programs::case::Case;
 use sql_programs::{Answer, Kind, Report, own, raised};
 
 const WRITE_OF_CODE: &str = "INSERT INTO|UPDATE a|UPDATE b|DELETE FROM|poke(|NEW.v :=";
+const LOOK_AT_AN_EFFECT: &str = "last_value|current_setting(";
 const OF_ARITHMETIC: &str = "22012|22003|2201E|2201F";
 
 pub(super) static RULES: &[Rule] = &[
@@ -30,6 +31,15 @@ pub(super) static RULES: &[Rule] = &[
         |case| {
             case.statement_has("\\parse|\\bind|PREPARE r") && case.is("*", "42|08P01|3F000|22012")
                 || case.is("*", "42P01 \"s\"")
+        },
+    ),
+    ends(
+        "inlined-function",
+        "PostgreSQL checks the body of an SQL function that it inlines, also if no row calls it.",
+        |case| {
+            let is_inlining = |error: &Report| error.to_string().contains("during inlining");
+            case.is("*", "42")
+                && case.replies().is_some_and(|[_, theirs]| theirs.error.as_ref().is_some_and(is_inlining))
         },
     ),
     ends("privileges-at-preparation", "PREPARE and Describe already check the privileges.", |case| {
@@ -69,6 +79,7 @@ pub(super) static RULES: &[Rule] = &[
             matches!(case.kind, Kind::Errors(_))
                 && (case.is(OF_ROWS, OF_ROWS) && may_have_two
                     || case.is("42501", "25006|42P01|42703")
+                    || case.is("42703", "42P01") && case.statement_has("WITH x")
                     || case.is("42P07|42710|42723|42701", "42P01|42703|42883"))
         },
     ),
@@ -124,19 +135,28 @@ pub(super) static RULES: &[Rule] = &[
     ),
     ends(
         "values-before-triggers",
-        "A write draws from sequences for all its rows before its triggers, checks and RETURNING use them for the first.",
+        "A write computes the values of all its rows, with their effects, before triggers, checks and RETURNING see the first.",
         |case| {
             let draws_ahead = |case: &Case<'_>| {
-                let calls =
-                    case.statement().matches("poke(").count() * usize::from(case.has_step("FUNCTION poke", "val("));
-                let draws =
-                    case.statement().matches("val(").count() + calls + usize::from(case.has_step("DEFAULT", "val("));
+                let draws = case.statement().matches("val(").count() + usize::from(case.has_step("DEFAULT", "val("));
                 let others_look = draws > 1
                     || case.statement_has("last_value|peek(")
                     || case.has_step("WHEN (|CHECK (|fire_|POLICY", "val(|poke(|last_value|peek(");
-                draws > 0 && others_look && case.statement_has(SEVERAL_ROWS)
+                let sets_ahead = case.statement_has("set_config(|poke(") && case.statement_has("RETURNING");
+                (draws > 0 && others_look || sets_ahead && case.statement_has(LOOK_AT_AN_EFFECT))
+                    && case.statement_has(SEVERAL_ROWS)
             };
             case.is_about_rows() && case.now_or_at_a_write(draws_ahead)
+        },
+    ),
+    ends(
+        "write-before-its-readers",
+        "A write within WITH runs to its end before the query reads its first row.",
+        |case| {
+            *case.kind == Kind::Results
+                && case.statement_has("WITH x AS (INSERT|WITH x AS (UPDATE|WITH x AS (DELETE")
+                && case.statement_has(SEVERAL_ROWS)
+                && case.statement_has(LOOK_AT_AN_EFFECT)
         },
     ),
     ends(
@@ -171,20 +191,15 @@ pub(super) static RULES: &[Rule] = &[
                 && case.replies().is_some_and(|[ours, theirs]| rows(&ours.results) == rows(&theirs.results))
         },
     ),
-    goes_on(
-        "missing-warning",
-        "Orrery does not warn of a lock that was not held, of SET CONSTRAINTS without a transaction, or of a BEGIN that fails.",
-        |case| {
-            let is_missing = |notice: &&Report| {
-                ["don't own a lock", "SET CONSTRAINTS"].iter().any(|words| notice.message.contains(words))
-                    || notice.code == "25001" && case.is("25001", "*")
-            };
-            *case.kind == Kind::OwnNotices
-                && case.replies().is_some_and(|[ours, theirs]| {
-                    own(ours).count() + theirs.notices.iter().filter(is_missing).count() == own(theirs).count()
-                })
-        },
-    ),
+    goes_on("missing-warning", "Orrery does not warn of a lock that was not held, or of a BEGIN that fails.", |case| {
+        let is_missing = |notice: &&Report| {
+            notice.message.contains("don't own a lock") || notice.code == "25001" && case.is("25001", "*")
+        };
+        *case.kind == Kind::OwnNotices
+            && case.replies().is_some_and(|[ours, theirs]| {
+                own(ours).count() + theirs.notices.iter().filter(is_missing).count() == own(theirs).count()
+            })
+    }),
     goes_on("notices-of-a-schema-change", "Each server has its own remarks on a schema change.", |case| {
         *case.kind == Kind::OwnNotices && case.statement_has(SCHEMA_CHANGE)
     }),

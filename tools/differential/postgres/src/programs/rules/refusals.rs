@@ -32,6 +32,17 @@ pub(super) static RULES: &[Rule] = &[
         |case| case.is("2BP01 depends on", "success") && case.statement_has("DROP DOMAIN d CASCADE"),
     ),
     ends(
+        "cascade-to-a-default",
+        "DROP FUNCTION CASCADE removes the default of a domain. PostgreSQL drops the domain, and the columns that have it.",
+        |case| {
+            (case.is("*", "42703|42704") || *case.kind == Kind::Results)
+                && case.has_in_order(&[
+                    "DOMAIN d SET DEFAULT poke|DOMAIN d SET DEFAULT calc|DOMAIN d SET DEFAULT peek",
+                    "(bigint) CASCADE",
+                ])
+        },
+    ),
+    ends(
         "policy-before-the-condition",
         "DO UPDATE checks the policies for the old row before its WHERE, which could show a hidden row.",
         |case| case.is("42501 target row", "*") && case.statement_has("DO UPDATE") && case.statement_has(" WHERE t.v"),
