@@ -1,8 +1,8 @@
 //! Lets PostgreSQL judge the [programs](sql_programs) of one to three sessions.
 //!
 //! Both servers get each step in turn. The first step that they answer differently ends the program. Either one of the [`rules`] explains
-//! the difference, or it is a mismatch, which is [shrunk](shrink) to a script. [`secrets`] and [`growth`] play other programs with the
-//! same means.
+//! the difference, or it is a mismatch. In the end, [some mismatches](triage) are [shrunk](shrink) to scripts. [`secrets`] and [`growth`]
+//! play other programs with the same means.
 
 mod case;
 pub mod growth;
@@ -12,6 +12,7 @@ mod rules;
 pub mod secrets;
 mod shrink;
 mod summary;
+mod triage;
 
 use std::io::Write;
 use std::ops::Range;
@@ -22,50 +23,53 @@ use commands::Progress;
 
 use pair::End;
 pub use pair::Pair;
-use sql_programs::grammar::{Grammar, Statement};
+use sql_programs::grammar::Grammar;
 use sql_programs::{Program, TEMPLATES, letter};
 use summary::Summary;
+use triage::Finding;
 
 /// Plays the programs with these numbers, prints a summary, and returns the exit code.
 pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>, json: bool) -> Result<u8> {
     let (mut pair, grammar) = (Pair::connect(orrery, postgres).await?, Grammar::load(TEMPLATES));
     let mut summary = Summary::new(&grammar, seed);
-    let progress = Progress::new(numbers.end - numbers.start, "programs", None);
-    let play_all = async {
-        for number in numbers {
-            let (program, drawn) = Program::draw(&grammar, seed, number);
-            judge(&mut pair, &mut summary, number, &program, &drawn)
-                .await
-                .with_context(|| format!("--programs {number}..{}", number + 1))?;
-            progress.advance(1);
-        }
-        pair.clean().await
-    };
+    let mut ended = play_all(&mut pair, &mut summary, &grammar, seed, numbers).await;
     // The mismatches so far matter even if a server has crashed.
-    let ended = play_all.await;
-    drop(progress);
+    while let Some(mut finding) = summary.take_next_example() {
+        if ended.is_ok() {
+            ended = shrink(&mut pair, &mut finding, &grammar, seed).await;
+        }
+        summary.keep(finding);
+    }
     writeln!(std::io::stdout(), "{}", if json { summary.json().to_string() } else { summary.to_string() })?;
-    ended.map(|()| summary.exit_code())
+    ended?;
+    pair.clean().await?;
+    Ok(summary.exit_code())
 }
 
-async fn judge(
+async fn play_all(
     pair: &mut Pair,
     summary: &mut Summary,
-    number: u64,
-    program: &Program,
-    drawn: &Statement<'_>,
+    grammar: &Grammar,
+    seed: u64,
+    numbers: Range<u64>,
 ) -> Result<()> {
-    let run = pair.play(program).await?;
-    summary.count(&run, &drawn.expansions);
-    if let End::Mismatch(mismatch) = run.end
-        && summary.is_new(&mismatch)
-    {
-        let played = Program(program.0[..run.steps.len()].to_vec());
-        // A server may not survive the shrinking.
-        summary.keep(number, played.clone(), (*mismatch).clone());
-        let (small, mismatch) = shrink::shrink(pair, played, *mismatch, &drawn.expansions).await?;
-        summary.keep(number, small, mismatch);
+    let progress = Progress::new(numbers.end - numbers.start, "programs", None);
+    for number in numbers {
+        let (program, drawn) = Program::draw(grammar, seed, number);
+        let run = pair.play(&program).await.with_context(|| format!("--programs {number}..{}", number + 1))?;
+        summary.count(number, &run, &drawn.expansions);
+        progress.advance(1);
     }
+    Ok(())
+}
+
+async fn shrink(pair: &mut Pair, finding: &mut Finding, grammar: &Grammar, seed: u64) -> Result<()> {
+    let Finding { number, program, mismatch } = finding.clone();
+    eprintln!("shrinking program {number}: {}", mismatch.kind);
+    let (_, drawn) = Program::draw(grammar, seed, number);
+    let shrunk = shrink::shrink(pair, program, mismatch, &drawn.expansions).await;
+    (finding.program, finding.mismatch) =
+        shrunk.with_context(|| format!("shrinking --programs {number}..{}", number + 1))?;
     Ok(())
 }
 

@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 
 use super::pair::{End, Mismatch, Run};
 use super::rules;
+use super::triage::{Finding, Triage};
 use sql_programs::grammar::{Expansion, Grammar, statements};
 use sql_programs::{Answer, Kind, PRELUDE, Program, letter};
 
 /// The rules of `programs.txt` with these prefixes are features.
 const DIMENSIONS: [&str; 4] = ["place_", "effect_", "change_", "actor_"];
 
-/// The mismatches that are shrunk for a symptom without an error, which can have many causes. Shrinking one takes as long as playing
-/// about 30 programs.
-const EXAMPLES: u64 = 8;
+/// Shrinking a mismatch takes as long as playing about 30 programs. So a search spends about as much time on each of the two.
+const PROGRAMS_PER_EXAMPLE: u64 = 30;
 
 /// A search is vacuous if a smaller percentage of its steps succeeds, or of its programs is played to the end.
 const LEAST_PERCENT: u64 = 40;
@@ -33,7 +33,7 @@ pub struct Summary {
     waited: u64,
     tolerated: BTreeMap<&'static str, u64>,
     symptoms: BTreeMap<(Kind, Vec<String>), u64>,
-    examples: BTreeMap<u64, (Program, Mismatch)>,
+    triage: Triage,
     pairs: usize,
     /// The pairs of features that no program has had in steps that succeeded.
     unmet: BTreeSet<[&'static str; 2]>,
@@ -54,7 +54,7 @@ impl Summary {
         Self { seed, tolerated, pairs: unmet.len(), unmet, ..Self::default() }
     }
 
-    pub fn count(&mut self, run: &Run, drawn: &[Expansion]) {
+    pub fn count(&mut self, number: u64, run: &Run, drawn: &[Expansion]) {
         let mut succeeded = Vec::new();
         for played in &run.steps {
             match &played.sides[1][played.step.session] {
@@ -72,7 +72,11 @@ impl Summary {
         match &run.end {
             End::Complete => self.complete += 1,
             End::Tolerated => {}
-            End::Mismatch(mismatch) => *self.symptoms.entry(mismatch.symptom()).or_default() += 1,
+            End::Mismatch(mismatch) => {
+                *self.symptoms.entry(mismatch.symptom()).or_default() += 1;
+                let program = Program(run.steps.iter().map(|played| played.step.clone()).collect());
+                self.triage.add(Finding { number, program, mismatch: (**mismatch).clone() });
+            }
         }
         let has_run = |sql: &String| sql.starts_with(['s', '\\']) || succeeded.iter().any(|step| step.contains(sql));
         let features =
@@ -82,12 +86,12 @@ impl Summary {
         }
     }
 
-    pub fn is_new(&self, mismatch: &Mismatch) -> bool {
-        self.times(mismatch) <= if matches!(mismatch.kind, Kind::Errors(_) | Kind::NeedlessWait) { 1 } else { EXAMPLES }
+    pub fn take_next_example(&mut self) -> Option<Finding> {
+        self.triage.take_next((self.programs / PROGRAMS_PER_EXAMPLE) as usize)
     }
 
-    pub fn keep(&mut self, number: u64, program: Program, mismatch: Mismatch) {
-        self.examples.insert(number, (program, mismatch));
+    pub fn keep(&mut self, example: Finding) {
+        self.triage.keep(example);
     }
 
     fn times(&self, mismatch: &Mismatch) -> u64 {
@@ -108,7 +112,8 @@ impl Summary {
     }
 
     pub fn json(&self) -> Value {
-        let examples = self.examples.iter().map(|(number, (program, mismatch @ Mismatch { kind, session, answers, lock }))| {
+        let examples = self.triage.examples.iter().map(|Finding { number, program, mismatch }| {
+            let Mismatch { kind, session, answers, lock } = mismatch;
             json!({
                 "program": number, "kind": kind.to_string(), "count": self.times(mismatch), "script": program.to_string(),
                 "session": letter(*session), "orrery": answers[0].to_string(), "postgres": answers[1].to_string(), "lock": lock,
@@ -132,13 +137,12 @@ impl Summary {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, programs, complete, steps, succeeded, waited, pairs, .. } = self;
-        if !self.examples.is_empty() {
+        if !self.triage.examples.is_empty() {
             writeln!(f, "-- In psql, begin with these lines, and repeat the second one in each further session:")?;
             writeln!(f, "--   {PRELUDE};\n--   SET search_path = dp;\n")?;
         }
-        for (number, (program, mismatch @ Mismatch { kind, session, answers: [orrery, postgres], lock })) in
-            &self.examples
-        {
+        for Finding { number, program, mismatch } in &self.triage.examples {
+            let Mismatch { kind, session, answers: [orrery, postgres], lock } = mismatch;
             writeln!(
                 f,
                 "-- {kind}, {} times (--seed {seed} --programs {number}..{})",
