@@ -1,6 +1,8 @@
 //! Rules for transactions that overlap: who waits, and who is aborted.
 
-use super::{ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, Then, WRITE, ends};
+use super::{
+    ACTION, FIXED_SNAPSHOT, OF_ROWS, REMOVAL_OF_PARENT, ROUTINE, Rule, SCHEMA_CHANGE, SEVERAL_ROWS, Then, WRITE, ends,
+};
 use crate::programs::case::Case;
 use sql_programs::{Answer, Kind, Reply, raised};
 
@@ -90,6 +92,10 @@ pub(super) static RULES: &[Rule] = &[
     ),
     ends("waits-behind-a-waiter", "A statement that waits has asked for all its locks at once.", |case| {
         *case.kind == Kind::NeedlessWait && case.another_session_waits()
+    }),
+    ends("waits-without-its-rows", "A statement that waits for one row holds none of its other rows yet.", |case| {
+        let passes = *case.kind == Kind::Results && case.statement_has("SKIP LOCKED") || case.is("success", "55P03");
+        passes && case.another_session_waits() && case.other_transaction_has(SEVERAL_ROWS)
     }),
     ends(
         "waits-before-it-fails",

@@ -79,6 +79,7 @@ pub(super) static RULES: &[Rule] = &[
             matches!(case.kind, Kind::Errors(_))
                 && (case.is(OF_ROWS, OF_ROWS) && may_have_two
                     || case.is("42501", "25006|42P01|42703")
+                    || case.is("25006", OF_ARITHMETIC)
                     || case.is("42703", "42P01") && case.statement_has("WITH x")
                     || case.is("42P07|42710|42723|42701", "42P01|42703|42883"))
         },
@@ -191,15 +192,21 @@ pub(super) static RULES: &[Rule] = &[
                 && case.replies().is_some_and(|[ours, theirs]| rows(&ours.results) == rows(&theirs.results))
         },
     ),
-    goes_on("missing-warning", "Orrery does not warn of a lock that was not held, or of a BEGIN that fails.", |case| {
-        let is_missing = |notice: &&Report| {
-            notice.message.contains("don't own a lock") || notice.code == "25001" && case.is("25001", "*")
-        };
-        *case.kind == Kind::OwnNotices
-            && case.replies().is_some_and(|[ours, theirs]| {
-                own(ours).count() + theirs.notices.iter().filter(is_missing).count() == own(theirs).count()
-            })
-    }),
+    goes_on(
+        "missing-warning",
+        "Orrery does not warn of a lock that was not held, or of a BEGIN or COMMIT that fails.",
+        |case| {
+            let is_missing = |notice: &&Report| {
+                notice.message.contains("don't own a lock")
+                    || notice.code == "25001" && case.is("25001", "*")
+                    || notice.code == "25P01" && case.is("23", "23") && case.statement_has("COMMIT")
+            };
+            *case.kind == Kind::OwnNotices
+                && case.replies().is_some_and(|[ours, theirs]| {
+                    own(ours).count() + theirs.notices.iter().filter(is_missing).count() == own(theirs).count()
+                })
+        },
+    ),
     goes_on("notices-of-a-schema-change", "Each server has its own remarks on a schema change.", |case| {
         *case.kind == Kind::OwnNotices && case.statement_has(SCHEMA_CHANGE)
     }),

@@ -82,6 +82,15 @@ pub(super) static RULES: &[Rule] = &[
         case.is("*", "0A000|54001 stack depth|55006|55000 as arbiters|42P17 in policy|XX000|23505 \"pg_")
     }),
     ends(
+        "deferred-check-without-a-write",
+        "A transaction that has become read-only can still check its deferred references.",
+        |case| {
+            case.is("success|23503", "25006 FOR KEY SHARE")
+                && case.program_has("DEFERRED")
+                && !case.statement_has("KEY SHARE")
+        },
+    ),
+    ends(
         "endless-on-postgres",
         "The program takes exponential time, so PostgreSQL gives no answer to compare.",
         |case| case.answers[1] == &Answer::Endless,
