@@ -170,6 +170,8 @@ pub(super) static RULES: &[Rule] = &[
             let locks_table = case.statement_has(LOCKS_B) || case.other_transaction_has(LOCKS_B);
             *case.kind == Kind::MissingWait
                 && (case.statement_has("DO NOTHING")
+                    || case.has_step("fire_|FUNCTION poke|FUNCTION whole", "DO NOTHING")
+                        && case.other_transaction_has("id > 0|id >= 2")
                     || locks_table && case.program_has(ACTION) && case.program_has(REMOVAL_OF_PARENT))
         },
     ),

@@ -44,9 +44,12 @@ pub fn find(case: &Case<'_>) -> Option<&'static Rule> {
 }
 
 fn find_for_answers(case: &Case<'_>) -> Option<&'static Rule> {
+    // The servers check the rights on different tables then.
+    let reads_replaced_table = case.transaction_has(FIXED_SNAPSHOT) && case.concurrent_has("RENAME TO old_a");
     let lacks_a_check = case.is("success", "42501 permission denied")
         && !case.is("*", DENIED_SEQUENCE)
         && !refusals::is_superuser_in_view(case)
+        && !reads_replaced_table
         && case.has_run_further();
     let is_endless = case.answers[0] == &Answer::Endless && case.answers[1] != &Answer::Endless;
     let is_grave = is_endless || case.is("XX", "*") || lacks_a_check;

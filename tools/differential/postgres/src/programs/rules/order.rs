@@ -161,6 +161,16 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends(
+        "columns-of-two-updates",
+        "If two parts update one table, the columns of only one decide about a statement trigger for UPDATE OF. The servers take different ones.",
+        |case| {
+            *case.kind == Kind::RaisedNotices
+                && case.has_step("TRIGGER whole", "UPDATE OF")
+                && case.statement_has("WITH x")
+                && case.statement().matches("UPDATE ").count() > 1
+        },
+    ),
+    ends(
         "trigger-fires-again",
         "Under an action, PostgreSQL fires a BEFORE STATEMENT trigger once for the action and all statements within it.",
         |case| {

@@ -28,8 +28,13 @@ pub(super) static RULES: &[Rule] = &[
     }),
     ends(
         "cascade-to-an-expression",
-        "DROP DOMAIN CASCADE does not remove the defaults and checks that cast to the domain.",
-        |case| case.is("2BP01 depends on", "success") && case.statement_has("DROP DOMAIN d CASCADE"),
+        "DROP DOMAIN CASCADE does not remove the defaults and checks that cast to the domain, nor a procedure with such a default.",
+        |case| {
+            case.is("2BP01 depends on", "success") && case.statement_has("DROP DOMAIN d CASCADE")
+                || case.is("*", "42883 procedure")
+                    && case.has_step("PROCEDURE act", "::d")
+                    && case.program_has("DROP DOMAIN d CASCADE")
+        },
     ),
     ends(
         "cascade-to-a-default",
@@ -70,6 +75,9 @@ pub(super) static RULES: &[Rule] = &[
     ),
     ends("currval-after-a-restart", "A sequence that was restarted has no currval.", |case| {
         case.is("55000 has not used", "*") && case.program_has("RESTART")
+    }),
+    ends("lastval-after-a-drop", "lastval() still asks for the rights on a sequence that was dropped.", |case| {
+        case.is("42501", "55000 lastval") && case.program_has("DROP TABLE a|DROP SEQUENCE s")
     }),
     ends("depth", "The manual limits the depth of statements and of calls.", |case| {
         case.is("54001 too deeply", "*") || case.has_caught("54001")
@@ -121,7 +129,11 @@ pub(super) static RULES: &[Rule] = &[
             let runs_code = case.statement_has(ROUTINE) || case.program_has("TRIGGER");
             let removes_parent =
                 case.statement_has(REMOVAL_OF_PARENT) || runs_code && case.program_has(REMOVAL_OF_PARENT);
-            case.is("*", "23503") && removes_parent && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
+            let fails_later =
+                case.is("23503", "success") && has_parts && case.has_step("CREATE TABLE b", "SET DEFAULT");
+            (case.is("*", "23503") || fails_later)
+                && removes_parent
+                && (case.has_step("CREATE TABLE b", "SET DEFAULT") || has_parts)
         },
     ),
     ends(
