@@ -1,7 +1,7 @@
 //! Lets PostgreSQL judge the [programs](sql_programs) of one to three sessions.
 //!
 //! Both servers get each step in turn. The first step that they answer differently ends the program. Either one of the [`rules`] explains
-//! the difference, or it is a mismatch. In the end, [some mismatches](triage) are [shrunk](shrink) to scripts. [`secrets`] and [`growth`]
+//! the difference, or it is a mismatch. [Some mismatches](triage) are [shrunk](shrink) to scripts. [`secrets`] and [`growth`]
 //! play other programs with the same means.
 
 mod case;
@@ -32,40 +32,31 @@ use triage::Finding;
 pub async fn search(orrery: &str, postgres: &str, seed: u64, numbers: Range<u64>, json: bool) -> Result<u8> {
     let (mut pair, grammar) = (Pair::connect(orrery, postgres).await?, Grammar::load(TEMPLATES));
     let mut summary = Summary::new(&grammar, seed);
-    let mut ended = play_all(&mut pair, &mut summary, &grammar, seed, numbers).await;
-    // The mismatches so far matter even if a server has crashed.
-    while let Some(mut finding) = summary.take_next_example() {
-        if ended.is_ok() {
-            ended = shrink(&mut pair, &mut finding, &grammar, seed).await;
-        }
-        summary.keep(finding);
-    }
-    writeln!(std::io::stdout(), "{}", if json { summary.json().to_string() } else { summary.to_string() })?;
-    ended?;
-    pair.clean().await?;
-    Ok(summary.exit_code())
-}
-
-async fn play_all(
-    pair: &mut Pair,
-    summary: &mut Summary,
-    grammar: &Grammar,
-    seed: u64,
-    numbers: Range<u64>,
-) -> Result<()> {
     let progress = Progress::new(numbers.end - numbers.start, "programs", None);
-    for number in numbers {
-        let (program, drawn) = Program::draw(grammar, seed, number);
-        let run = pair.play(&program).await.with_context(|| format!("--programs {number}..{}", number + 1))?;
-        summary.count(number, &run, &drawn.expansions);
-        progress.advance(1);
-    }
-    Ok(())
+    let play_all = async {
+        for number in numbers {
+            let (program, drawn) = Program::draw(&grammar, seed, number);
+            let run = pair.play(&program).await.with_context(|| format!("--programs {number}..{}", number + 1))?;
+            summary.count(number, &run, &drawn.expansions);
+            while let Some(mut finding) = summary.take_next_example() {
+                // A server may not survive the shrinking.
+                let shrunk = shrink(&mut pair, &mut finding, &grammar, seed).await;
+                summary.keep(finding);
+                shrunk?;
+            }
+            progress.advance(1);
+        }
+        pair.clean().await
+    };
+    // The mismatches so far matter even if a server has crashed.
+    let ended = play_all.await;
+    drop(progress);
+    writeln!(std::io::stdout(), "{}", if json { summary.json().to_string() } else { summary.to_string() })?;
+    ended.map(|()| summary.exit_code())
 }
 
 async fn shrink(pair: &mut Pair, finding: &mut Finding, grammar: &Grammar, seed: u64) -> Result<()> {
     let Finding { number, program, mismatch } = finding.clone();
-    eprintln!("shrinking program {number}: {}", mismatch.kind);
     let (_, drawn) = Program::draw(grammar, seed, number);
     let shrunk = shrink::shrink(pair, program, mismatch, &drawn.expansions).await;
     (finding.program, finding.mismatch) =

@@ -36,8 +36,9 @@ pub(super) static RULES: &[Rule] = &[
         "constraints-at-the-snapshot",
         "With one snapshot, a constraint judges the rows of that snapshot, and the commit validates them.",
         |case| {
-            let differs =
-                case.is("23503|23505", "success") || case.is("success", "40001") && case.statement_has("DO NOTHING");
+            let differs = case.is("23503|23505", "success")
+                || case.is("success", "23503 update or delete") && case.statement_has("WITH x")
+                || case.is("success", "40001") && case.statement_has("DO NOTHING");
             differs && case.transaction_has(FIXED_SNAPSHOT) && case.concurrent_has(WRITE)
         },
     ),

@@ -65,7 +65,8 @@ pub(super) static RULES: &[Rule] = &[
         let has_drawn =
             *case.kind == Kind::Leftovers && case.has_step("CHECK (", "val(|poke(") && case.program_has("WITH x");
         has_drawn
-            || case.is("success", "23502|23514|42501 row-level") && (case.has_waited() || case.statement_has("WITH x"))
+            || case.is("success", "23502|23514|42501 row-level|55000 is not yet defined")
+                && (case.has_waited() || case.statement_has("WITH x"))
     }),
     ends(
         "two-faults",
@@ -117,6 +118,11 @@ pub(super) static RULES: &[Rule] = &[
         },
     ),
     ends(
+        "values-of-an-undone-change",
+        "A rollback of ALTER SEQUENCE gives no values back that were drawn after it.",
+        |case| case.is_about_rows() && case.has_in_order(&["SEQUENCE s INCREMENT", "val(|poke(", "ROLLBACK"]),
+    ),
+    ends(
         "actions-before-triggers",
         "All actions of foreign keys come before the first AFTER trigger, and PostgreSQL takes turns for each row.",
         |case| {
@@ -143,8 +149,9 @@ pub(super) static RULES: &[Rule] = &[
                 let others_look = draws > 1
                     || case.statement_has("last_value|peek(")
                     || case.has_step("WHEN (|CHECK (|fire_|POLICY", "val(|poke(|last_value|peek(");
+                let looks_ahead = case.statement_has("last_value") && case.has_step("WHEN (|fire_", "val(|poke(");
                 let sets_ahead = case.statement_has("set_config(|poke(") && case.statement_has("RETURNING");
-                (draws > 0 && others_look || sets_ahead && case.statement_has(LOOK_AT_AN_EFFECT))
+                (draws > 0 && others_look || looks_ahead || sets_ahead && case.statement_has(LOOK_AT_AN_EFFECT))
                     && case.statement_has(SEVERAL_ROWS)
             };
             case.is_about_rows() && case.now_or_at_a_write(draws_ahead)

@@ -38,13 +38,10 @@ pub(super) static RULES: &[Rule] = &[
     ),
     ends(
         "cascade-to-a-default",
-        "DROP FUNCTION CASCADE removes the default of a domain. PostgreSQL drops the domain, and the columns that have it.",
+        "The cascade from a function or a sequence removes the default of a domain. PostgreSQL drops the domain, and the columns that have it.",
         |case| {
             (case.is("*", "42703|42704") || *case.kind == Kind::Results)
-                && case.has_in_order(&[
-                    "DOMAIN d SET DEFAULT poke|DOMAIN d SET DEFAULT calc|DOMAIN d SET DEFAULT peek",
-                    "(bigint) CASCADE",
-                ])
+                && case.has_in_order(&["DOMAIN d SET DEFAULT", "(bigint) CASCADE|SEQUENCE s CASCADE"])
         },
     ),
     ends(
