@@ -266,7 +266,7 @@ impl Session {
 }
 
 impl Model {
-    fn have_set(&mut self, is_local: bool) -> &'static str {
+    fn have_set_user(&mut self, is_local: bool) -> &'static str {
         if is_local {
             self.warn_if_alone();
         }
@@ -274,6 +274,10 @@ impl Model {
     }
 
     pub fn setting(&mut self, statement: Setting) -> Outcome<&'static str> {
+        // Before the change, because a local `client_min_messages` does not hide the warning about itself.
+        if matches!(statement, Setting::Set { is_local: true, by_function: false, .. }) {
+            self.warn_if_alone();
+        }
         let Session { login, initial, .. } = self.session;
         let (user, session_user) = (self.session.current_user(), self.session.session_user());
         let state = &mut self.session.state;
@@ -281,7 +285,7 @@ impl Model {
         match statement {
             Setting::Set { setting, value, is_local, by_function } => {
                 state.set(is_local, |settings| settings.values[setting] = value);
-                return Ok(if by_function { self.select([text(setting, value)]) } else { self.have_set(is_local) });
+                return Ok(if by_function { self.select([text(setting, value)]) } else { "SET" });
             }
             Setting::SetInvalid => return Err(Stop::Error("22023")),
             Setting::SetRole { role, is_local } => {
@@ -290,12 +294,12 @@ impl Model {
                 let lasting_user = state.lasting.authorization.unwrap_or(login);
                 super::model::assume(is_local || role.is_none_or(|role| lasting_user.may_become(role)))?;
                 state.set(is_local, |settings| settings.role = role);
-                return Ok(self.have_set(is_local));
+                return Ok(self.have_set_user(is_local));
             }
             Setting::SetAuthorization { role, is_local } => {
                 require(login == Role::Superuser || login == role, DENIED)?;
                 state.set(is_local, |settings| (settings.authorization, settings.role) = (Some(role), None));
-                return Ok(self.have_set(is_local));
+                return Ok(self.have_set_user(is_local));
             }
             Setting::Show(settings) => return Ok(self.select(settings.map(|setting| present.text(setting)))),
             Setting::ShowUsers => return Ok(self.select([user.name(), session_user.name()])),
