@@ -57,12 +57,13 @@ mod tests {
         for number in 0..300 {
             let (plain, drawn) = Program::draw(&grammar, 0, number);
             let (sized, drawn_sized) = SizedProgram::draw(&grammar, "sized", 0, number);
+            let (_, drawn_bulky) = SizedProgram::draw(&grammar, "bulky", 0, number);
             for program in [plain, sized.setup(100), sized.work(100)] {
                 let script = program.to_string();
                 assert!(!script.contains(['@', '~']) && !script.contains("%TABLE"), "{script}");
                 assert_eq!(Program::parse(&script).unwrap(), program);
             }
-            for expansion in drawn.expansions.iter().chain(&drawn_sized.expansions) {
+            for expansion in [drawn, drawn_sized, drawn_bulky].iter().flat_map(|drawn| &drawn.expansions) {
                 unused.remove(expansion.rule);
             }
         }
