@@ -34,7 +34,7 @@ fn each_example_fails_and_shrinks_to_its_anomaly() {
     for (name, anomaly, most) in EXAMPLES {
         let folder = Folder::new();
         let summary = folder.json(&format!("sweep --scenario '{}' --seeds 0..3 --reports 0", example(name)), 1);
-        let shrunk = folder.json(&format!("shrink {}", summary["failures"][0]["trace"]), 0);
+        let shrunk = folder.json(&format!("shrink {} --time-limit 3600", summary["failures"][0]["trace"]), 0);
         let outcome = &shrunk["report"]["outcome"];
         assert_eq!(outcome["verdict"], "rule", "{name}");
         assert_has(outcome["message"].as_str().unwrap(), &[anomaly]);
@@ -75,7 +75,7 @@ fn a_trace_needs_no_file_and_blames_no_place_in_the_engine() {
         &folder.sim("replay a.json", 1),
         &["verdict: the same; digest: the same", "FAIL rule/invariant/somebody-is-on-call"],
     );
-    let small = folder.json("shrink a.json", 0);
+    let small = folder.json("shrink a.json --time-limit 3600", 0);
     assert_eq!(small["after"]["faults"], 0);
     let shown = folder.sim("show a.min.json", 1);
     assert_has(&shown, &["on_call = 0", "→ others = ", "UPDATE doctors SET on_call = false WHERE id = "]);

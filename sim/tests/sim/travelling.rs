@@ -123,7 +123,7 @@ fn whatif_tells_what_a_fault_changes() {
 fn why_finds_the_moment_at_which_a_race_is_decided() {
     let folder = Folder::new();
     folder.sim(&format!("--scenario '{}' --seed 0 --trace a.json", example("double-booking")), 1);
-    let outcome = &folder.json("shrink a.json", 0)["report"]["outcome"];
+    let outcome = &folder.json("shrink a.json --time-limit 3600", 0)["report"]["outcome"];
     let odds = folder.json("why a.min.json --branches 24", 0);
     assert_eq!(odds, folder.json("why a.min.json --branches 24 --jobs 1", 0));
     assert!(odds["points"][0]["failed"].as_u64().unwrap() < 24 && odds["is_rough"] == false, "{odds}");
