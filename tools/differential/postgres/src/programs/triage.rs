@@ -58,7 +58,8 @@ pub struct Triage {
 
 impl Triage {
     pub fn add(&mut self, finding: Finding) {
-        self.waiting.push((0, finding));
+        let resemblance = self.examples.iter().map(|example| finding.resemblance(example)).max();
+        self.waiting.push((resemblance.unwrap_or(0), finding));
     }
 
     /// Takes the next example. Beyond `most` examples, only a new symptom gets one.
@@ -96,6 +97,11 @@ mod tests {
                 let mismatch =
                     Mismatch { kind, session: 0, answers: [Answer::Idle, Answer::Idle], lock: String::new() };
                 triage.add(Finding { number, program: Program::parse(script).unwrap(), mismatch });
+                // The others come when there is an example already.
+                if number == 0 {
+                    let first = triage.take_next(most).unwrap();
+                    triage.keep(first);
+                }
             }
             while let Some(finding) = triage.take_next(most) {
                 triage.keep(finding);
