@@ -16,7 +16,7 @@ use crate::command::Command;
 use crate::conversation::Conversation;
 use crate::cursor::Cursor;
 use crate::failure::Failure;
-use crate::message::{Backend, Bind, Frontend, Target};
+use crate::message::{Backend, Bind, Frontend, Status, Target};
 use crate::repeated::SentIn;
 use crate::report::{Report, tag};
 use crate::rows::Results;
@@ -426,6 +426,12 @@ impl Conversation<'_> {
             self.watch(|watch, status| watch.resume(text, command, status));
         } else {
             self.watch_begin(|| Arc::clone(text), command)?;
+        }
+        // Alone in its transaction, such a statement warns or fails. That must not depend on how TCP has split the bytes.
+        if matches!(command, Command::Statement(Statement { is_local: true, .. }))
+            && self.session.status() == Status::Idle
+        {
+            Box::pin(self.wire.await_next_header()).await?;
         }
         let last = self.wire.sync_follows();
         let results = match (command, results) {

@@ -30,6 +30,10 @@ const COPIES: usize = 4;
 /// After a message of this size, the input gets a new buffer, and the large one is freed.
 const LARGE_MESSAGE: usize = 64 << 10;
 
+/// A Sync message. It is only a header, so no message is shorter. It counts only if it is whole: a client that leaves in
+/// the middle of it has not asked for a commit.
+const SYNC: &[u8] = b"S\0\0\0\x04";
+
 /// Where the client is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Peer {
@@ -118,15 +122,27 @@ impl Wire {
         })
     }
 
+    /// Waits until [`Wire::sync_follows`] can no longer change its answer.
+    pub async fn await_next_header(&mut self) -> Result<(), Failure> {
+        while self.input.len() < SYNC.len() {
+            self.flush().await?;
+            if !self.port.read(&mut self.input).await? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether the next message is a Sync that has arrived already.
     pub fn sync_follows(&self) -> bool {
-        starts_with_sync(&self.input)
+        self.input.starts_with(SYNC)
     }
 
     /// Whether the next messages are an Execute and a Sync that have arrived already.
     pub fn last_execute_follows(&self) -> bool {
         let [b'E', a, b, c, d, ..] = self.input[..] else { return false };
-        self.input.get((u32::from_be_bytes([a, b, c, d]) as usize).saturating_add(1)..).is_some_and(starts_with_sync)
+        let rest = self.input.get((u32::from_be_bytes([a, b, c, d]) as usize).saturating_add(1)..);
+        rest.is_some_and(|rest| rest.starts_with(SYNC))
     }
 
     pub fn put(&mut self, message: &Backend) -> Result<(), Failure> {
@@ -173,9 +189,4 @@ impl Wire {
     pub async fn flush(&mut self) -> Result<(), Failure> {
         self.port.write(&mut self.output).await
     }
-}
-
-/// The Sync must be whole: a client that leaves in the middle of it has not asked for a commit.
-fn starts_with_sync(input: &[u8]) -> bool {
-    input.starts_with(b"S\0\0\0\x04")
 }

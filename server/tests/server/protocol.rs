@@ -448,6 +448,19 @@ fn wrong_messages_end_nothing_but_their_connection() {
 }
 
 #[test]
+fn a_late_sync_changes_no_answer() {
+    let server = Running::start();
+    let (mut raw, _) = Raw::session(&server);
+    raw.value("CREATE TABLE t (a int)");
+    for (sql, wanted) in [("LOCK TABLE t", "ERROR:25P01 Idle"), ("SET LOCAL ROLE NONE", "WARNING:25P01 [SET] Idle")] {
+        raw.send(&messages![parse("", sql), bind("", &[], &[]), execute("", 0)]);
+        // The server sends these two when it waits for more input.
+        assert_eq!([tell(raw.next().as_ref()), tell(raw.next().as_ref())], ["ParseComplete", "BindComplete"]);
+        assert_eq!(raw.ask(&messages![Sync::new()]), wanted, "{sql}");
+    }
+}
+
+#[test]
 fn the_client_is_warned_of_useless_transaction_statements() {
     let server = Running::start();
     let (mut raw, _) = Raw::session(&server);

@@ -115,7 +115,7 @@ impl Statement {
         matches!(&self.node, Node::Manage(statement) if matches!(statement.what, Managed::AlterSystem(_)))
     }
 
-    /// Whether all that the statement does ends with its transaction, as with SET LOCAL.
+    /// Whether all that the statement does ends with its transaction, as with SET LOCAL and LOCK TABLE.
     #[doc(hidden)]
     pub fn is_local(&self) -> bool {
         match &self.node {
@@ -125,7 +125,7 @@ impl Statement {
             Node::Manage(statement) => {
                 matches!(statement.what, Managed::SetUser(Setting { local: true, .. }) | Managed::SetConstraints { .. })
             }
-            _ => false,
+            node => matches!(node, Node::LockTables(_)),
         }
     }
 
