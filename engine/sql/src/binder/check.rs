@@ -21,10 +21,11 @@ impl Check {
         spares
     }
 
-    /// Whether it is a constraint of the domain of a column that `is_chosen` names.
+    /// Whether it is a constraint of the domain of a column that `is_chosen` names. A constraint without VALUE
+    /// does not tell its column, so it counts for all.
     pub fn is_of_domain_of(&self, is_chosen: impl Fn(usize) -> bool) -> bool {
-        let mut reads_chosen = false;
-        self.condition.for_each_column(&mut |column| reads_chosen = reads_chosen || is_chosen(column));
+        let mut reads_chosen = true;
+        self.condition.for_each_column(&mut |column| reads_chosen = reads_chosen && is_chosen(column));
         reads_chosen && matches!(self.rule, Rule::DomainCheck { .. } | Rule::DomainNotNull { .. })
     }
 }
