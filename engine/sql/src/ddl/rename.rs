@@ -8,6 +8,7 @@ use super::{Change, Result};
 use crate::binder::Rename;
 use crate::catalog::{Object, put, remove};
 use crate::dml::deferred;
+use crate::error::Error;
 use crate::names::QualifiedName;
 use crate::schema::{Binding, Declared, Table};
 use engine_mvcc::Read;
@@ -27,6 +28,12 @@ fn rename_shapes(shapes: &mut [(QualifiedName, usize)], rename: Rename<'_>) {
 impl Change<'_> {
     /// The indexes and sequences of a table move to its new schema with it.
     pub(super) fn move_object(&mut self, from: &QualifiedName, to: &QualifiedName) -> Result<()> {
+        if let (Some(Object::Routines(moved)), Some(Object::Routines(others))) = (self.object(from)?, self.object(to)?)
+            && !others.iter().any(|other| moved.iter().any(|routine| routine.signature().eq(other.signature())))
+        {
+            let error = Error::unsupported(format!("turning a routine into an overload of {to:?}"));
+            return Err(error.with_hint("create it anew under that name, and drop the old one").into());
+        }
         if self.has_built_in_namesake(to)
             && let Some(object @ (Object::Routines(_) | Object::Enum(_) | Object::Domain(_))) = self.object(from)?
         {
