@@ -86,9 +86,9 @@ pub(super) static RULES: &[Rule] = &[
         "range-is-not-skipped",
         "SKIP LOCKED and NOWAIT fail at a row that only the lock of a range covers.",
         |case| {
-            case.is("55P03", "*")
-                && case.statement_has("FROM b|JOIN b")
-                && case.other_transaction_has(REMOVAL_OF_PARENT)
+            let is_child = case.statement_has("FROM b|JOIN b") && case.other_transaction_has(REMOVAL_OF_PARENT);
+            case.is("55P03", "*") && is_child
+                || case.is("55P03 cannot tell", "*") && case.other_transaction_has("INDEX")
         },
     ),
     ends("waits-behind-a-waiter", "A statement that waits has asked for all its locks at once.", |case| {

@@ -54,11 +54,15 @@ pub(super) static RULES: &[Rule] = &[
     }),
     ends(
         "order-of-policies",
-        "One permissive policy is enough, so the effects of another one may not happen.",
+        "One permissive policy is enough, so the effects and errors of another one may not happen.",
         |case| {
-            (case.is("success", OF_ROWS) || *case.kind == Kind::Leftovers)
+            let spares_effect = (case.is("success", OF_ROWS) || *case.kind == Kind::Leftovers)
                 && case.has_step("POLICY", "FROM w")
-                && case.has_step("VIEW w AS", EFFECT)
+                && case.has_step("VIEW w AS", EFFECT);
+            let spares_error = (case.is(OF_ARITHMETIC, "*") || case.is("*", OF_ARITHMETIC))
+                && case.has_in_order(&["CREATE POLICY", "CREATE POLICY"])
+                && case.has_step("CREATE POLICY", "6 / (|calc(|peek(");
+            spares_effect || spares_error
         },
     ),
     ends("check-of-a-skipped-row", "PostgreSQL checks a new row before it notices that the old one is gone.", |case| {
