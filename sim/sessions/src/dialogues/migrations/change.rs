@@ -79,12 +79,10 @@ impl Change {
             return None;
         }
         // Unlike in PostgreSQL, a routine can neither leave its overloads nor join others.
-        if let Self::Rename(id, _) | Self::Move { id, .. } = self {
-            if before.is_overloaded(*id) {
-                errors.push(SqlState::FEATURE_NOT_SUPPORTED);
-            } else if after.is_overloaded(*id) {
-                errors.extend(DUPLICATES);
-            }
+        if let Self::Rename(id, _) | Self::Move { id, .. } = self
+            && (before.is_overloaded(*id) || after.is_overloaded(*id) && !after.has_duplicate_name())
+        {
+            errors.push(SqlState::FEATURE_NOT_SUPPORTED);
         }
         if after.has_duplicate_name() {
             errors.extend(DUPLICATES);
