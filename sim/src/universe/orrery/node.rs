@@ -453,8 +453,9 @@ impl OrreryNode {
     }
 
     /// Whether the log has got the base of a snapshot in this turn, and a power loss could destroy that snapshot.
+    /// On a full disk, the new base waits in memory behind the snapshot, so a power loss destroys both.
     pub fn has_undurable_snapshot(&self) -> bool {
-        self.bases[0] != self.bases[1] && self.lacks_state() && !self.disk.is_durable(SNAPSHOT)
+        self.bases[0] != self.bases[1] && self.lacks_state() && !self.node.is_mute() && !self.disk.is_durable(SNAPSHOT)
     }
 
     pub fn voters(&self) -> Voters {
