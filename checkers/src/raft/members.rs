@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Monitor, violation};
 use crate::Violation;
 
-/// A quorum has a majority of each of these sets. A joint configuration has two.
+/// A quorum has a majority of each of these sets. A joint configuration has two: the incoming voters, and the outgoing ones.
 pub type Voters = Vec<BTreeSet<usize>>;
 
 impl Monitor {
@@ -55,6 +55,15 @@ impl Monitor {
             }
         }
         (count < quorum).then(|| quorum.to_string())
+    }
+
+    /// Whether the latest configuration of `node` is a committed joint one, and a majority of its incoming voters agrees. A leader
+    /// then appends these voters alone, and a later leader can replace that entry within the same step.
+    pub(super) fn has_incoming_quorum(&self, node: usize, agrees: impl Fn(usize) -> bool) -> bool {
+        let Some((index, voters)) = self.configurations_of(node).next() else { return false };
+        let [incoming, _] = &voters[..] else { return false };
+        let agreeing = incoming.iter().filter(|&&id| id == node || agrees(id)).count();
+        index <= self.highest_committed() && 2 * agreeing > incoming.len()
     }
 
     /// Records which voters `node` counts.
@@ -127,6 +136,14 @@ mod tests {
         assert!(lacks_quorum(None));
         assert!(lacks_quorum(Some(vec![[0, 2].into()])));
         assert!(!lacks_quorum(Some(vec![[0].into()])));
+    }
+
+    #[test]
+    fn the_incoming_voters_suffice_only_after_the_commit() {
+        let mut monitor = joint();
+        assert!(!monitor.has_incoming_quorum(0, |id| id == 2));
+        monitor.committed(0, 3).unwrap();
+        assert!(monitor.has_incoming_quorum(0, |id| id == 2) && !monitor.has_incoming_quorum(0, |id| id == 1));
     }
 
     #[test]

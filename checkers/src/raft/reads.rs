@@ -85,7 +85,9 @@ impl Monitor {
         let followers = self.answers.range((term, 0)..=(term, usize::MAX));
         let confirmed = followers.filter(|&(&(_, node), answer)| node != leader && is_later(answer.round)).count();
         let confirms = |other| self.answers.get(&(term, other)).is_some_and(|answer| is_later(answer.round));
-        if let Some(quorum) = self.missing_quorum(leader, 1 + confirmed, quorum, confirms) {
+        if let Some(quorum) = self.missing_quorum(leader, 1 + confirmed, quorum, confirms)
+            && !self.has_incoming_quorum(leader, confirms)
+        {
             let message = format!(
                 "node {leader} lets node {node} read at index {index} in term {term}, though only {} nodes have \
                  confirmed since the question that it leads, and a quorum is {quorum}",

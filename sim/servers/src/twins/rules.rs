@@ -167,6 +167,15 @@ static RULES: &[Rule] = &[
             *case.kind == Kind::MissingWait && is_query && !asks_for_locks && !case.gateway_leads()
         },
     ),
+    ends(
+        "victim-of-a-deadlock",
+        "Transactions with the same first snapshot on different gateways have no order of age, so a deadlock may end either.",
+        |case| {
+            let victim = |answers: &Answers| answers.iter().position(|answer| answer.code() == Some("40P01"));
+            let victims = victim(case.answers).zip(victim(&case.expected[case.expected.len() - 1].answers));
+            victims.is_some_and(|(ours, plain)| case.host.gateways[ours].number != case.host.gateways[plain].number)
+        },
+    ),
     ends("race-of-waiters", "One step has ended two waits, and either statement may go first.", |case| {
         case.waiters_before() > 1
     }),
