@@ -5,6 +5,7 @@
 //! simulations, recorded files and its own tests. Each is sound: it never accuses a correct database, even if clients
 //! do not know the outcome of some calls. The description of each module says what it assumes about the database.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic at a closed pipe: use `commands::output`")]
 #![warn(missing_docs)]
 
 pub mod bank;

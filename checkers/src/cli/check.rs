@@ -9,8 +9,10 @@ use commands::{Progress, files};
 use serde::Serialize;
 use serde_json::Value;
 
+use commands::output::say;
+
 use super::host::Deadline;
-use super::{BAD, CheckArguments, How, exit_code, host, print, print_json, workload};
+use super::{BAD, CheckArguments, How, exit_code, host, say_json, workload};
 use crate::budget::OUT_OF_TIME;
 use crate::evidence::{self, Answer, PositionsReport, Report, dot, page, svg};
 use crate::formats::{Decided, Judged, Objects, ReadOptions, Reading, Recorded, judge_until, read_with};
@@ -108,7 +110,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
                         judge_cpu_ms,
                     })?);
                 } else {
-                    progress.aside(|| print(&report.text()))?;
+                    progress.aside(|| say(&report.text()));
                 }
             }
             Ok(Finding::Recorded(checked)) => {
@@ -123,7 +125,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
                     })?);
                 } else {
                     let notes: Vec<String> = checked.notes.iter().map(|note| format!("  note: {note}\n")).collect();
-                    progress.aside(|| print(&(checked.report.text() + &notes.concat())))?;
+                    progress.aside(|| say(&(checked.report.text() + &notes.concat())));
                 }
                 // The end of the process frees a long history much faster.
                 if at + 1 == arguments.files.len() {
@@ -137,7 +139,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
                     let summary = format!("{error:#}");
                     results.push(serde_json::to_value(Failed { source, verdict: "bad-input", summary, line })?);
                 } else {
-                    progress.aside(|| eprintln!("error: {error:#}"));
+                    progress.aside(|| commands::note!("error: {error:#}"));
                 }
             }
         }
@@ -146,7 +148,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<u8> {
     drop(progress);
     if arguments.json {
         let verdict = verdict.map_or("bad-input", Answer::word);
-        print_json(&Printed { version: 1, verdict, results: &results })?;
+        say_json(&Printed { version: 1, verdict, results: &results });
     }
     Ok(verdict.map_or(BAD, exit_code))
 }
@@ -329,7 +331,7 @@ fn draw(arguments: &CheckArguments, checked: &Checked) -> anyhow::Result<()> {
         };
         files::write(out, page.as_bytes())?;
     }
-    let nothing = |out: &Path| eprintln!("no violation to draw: {} was not written", out.display());
+    let nothing = |out: &Path| commands::note!("no violation to draw: {} was not written", out.display());
     if let Some(out) = &arguments.svg {
         match &checked.about {
             Judgements::Objects(objects, judged) => {

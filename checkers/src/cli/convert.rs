@@ -22,7 +22,7 @@ pub(super) fn run(arguments: &ConvertArguments) -> anyhow::Result<u8> {
     let written = write(&recorded, to).map_err(|reason| anyhow!("cannot convert {}: {reason}", input.display()))?;
     files::write(output, written.text.as_bytes())?;
     for loss in written.losses {
-        eprintln!("note: {loss}");
+        commands::note!("note: {loss}");
     }
     Ok(0)
 }

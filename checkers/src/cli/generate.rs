@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &GenerateArguments) -> anyhow::Result<u8> {
         let mut changed = generated.clone();
         let mut random = Random::new(arguments.seed.wrapping_add(attempt));
         if let Some(done) = mutate(&mut changed, mutation, &mut random) {
-            eprintln!("note: {}: {}", mutation.name(), done.what);
+            commands::note!("note: {}: {}", mutation.name(), done.what);
             return write(events(changed.history.transactions));
         }
     }

@@ -11,7 +11,6 @@ mod stream;
 mod suite;
 mod workload;
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -276,20 +275,16 @@ pub fn main() -> ExitCode {
     match result {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            eprintln!("error: {error:#}");
+            commands::note!("error: {error:#}");
             ExitCode::from(BAD)
         }
     }
 }
 
 fn print(text: &str) -> anyhow::Result<()> {
-    match std::io::stdout().write_all(text.as_bytes()) {
-        // The reader has closed the pipe, as `| head` does. That is no error.
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
-        result => result.context("cannot write to standard output"),
-    }
+    commands::output::print(text).context("cannot write to standard output")
 }
 
-fn print_json(value: &impl serde::Serialize) -> anyhow::Result<()> {
-    print(&(serde_json::to_string_pretty(value)? + "\n"))
+fn say_json(value: &impl serde::Serialize) {
+    commands::output::say(&(serde_json::to_string_pretty(value).expect("a result is plain data") + "\n"));
 }

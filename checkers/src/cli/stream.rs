@@ -6,8 +6,10 @@ use anyhow::bail;
 use commands::Progress;
 use serde::Serialize;
 
+use commands::output::say;
+
 use super::check::BadLine;
-use super::{BAD, StreamArguments, exit_code, host, print, print_json};
+use super::{BAD, StreamArguments, exit_code, host, say_json};
 use crate::Verdict;
 use crate::evidence::{Answer, PositionsReport, count};
 use crate::formats::{Stream, is_blank, is_by_line, values};
@@ -156,7 +158,7 @@ pub(super) fn run(arguments: &StreamArguments) -> anyhow::Result<u8> {
     let kept = most.waiting + most.unknown;
     if arguments.json {
         let lines = stream.lines();
-        print_json(&Printed {
+        say_json(&Printed {
             version: 1,
             source,
             verdict,
@@ -167,7 +169,7 @@ pub(super) fn run(arguments: &StreamArguments) -> anyhow::Result<u8> {
             positions,
             kept,
             cpu_ms,
-        })?;
+        });
         return Ok(code);
     }
     let mut lines = vec![format!("{source}: {summary}")];
@@ -176,6 +178,6 @@ pub(super) fn run(arguments: &StreamArguments) -> anyhow::Result<u8> {
     if !announced && transactions > 0 && verdict == Answer::Holds.word() {
         lines.push("  no line announces an invocation, so the stream was judged at its end".to_owned());
     }
-    print(&(lines.join("\n") + "\n"))?;
+    say(&(lines.join("\n") + "\n"));
     Ok(code)
 }

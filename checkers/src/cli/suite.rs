@@ -12,8 +12,10 @@ use commands::Progress;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use commands::output::say;
+
 use super::check::{BadLine, Checked, check_recorded};
-use super::{How, SuiteArguments, host, print, print_json};
+use super::{How, SuiteArguments, host, say_json};
 use crate::evidence::{About, Answer};
 use crate::formats::{ModelName, decode};
 use crate::transactions::Level;
@@ -75,12 +77,12 @@ pub(super) fn run(arguments: &SuiteArguments) -> anyhow::Result<u8> {
                 compare(entry, &expected, &checked, &mut compared);
                 if !arguments.json {
                     let line = line(&entry.file, &compared[before..], checked.judged, arguments.quiet);
-                    progress.aside(|| print(&line))?;
+                    progress.aside(|| say(&line));
                 }
             }
             Err(error) => {
                 summary.unreadable += 1;
-                progress.aside(|| eprintln!("error: {error:#}"));
+                progress.aside(|| commands::note!("error: {error:#}"));
             }
         }
         progress.advance(1);
@@ -96,7 +98,7 @@ pub(super) fn run(arguments: &SuiteArguments) -> anyhow::Result<u8> {
         }
     }
     if arguments.json {
-        print_json(&serde_json::json!({ "summary": summary, "verdicts": compared }))?;
+        say_json(&serde_json::json!({ "summary": summary, "verdicts": compared }));
     } else {
         let Summary { files, right, wrong, unknown, unreadable, cpu_ms, longest_cpu_ms, longest } = &summary;
         let verdicts = compared.len();
@@ -105,7 +107,7 @@ pub(super) fn run(arguments: &SuiteArguments) -> anyhow::Result<u8> {
             "{files} files, {verdicts} verdicts: {right} right, {wrong} wrong, {unknown} unknown{unreadable}; \
              CPU {cpu_ms:.1} ms, at most {longest_cpu_ms:.2} ms ({longest})\n"
         );
-        print(&text)?;
+        say(&text);
     }
     Ok(match summary {
         Summary { unreadable: 1.., .. } => super::BAD,

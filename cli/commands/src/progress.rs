@@ -2,7 +2,7 @@
 //! as an occasional line.
 
 use std::fmt::{self, Write as _};
-use std::io::{IsTerminal, Write as _};
+use std::io::IsTerminal;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -83,8 +83,7 @@ impl Progress {
 
     fn tell(&self) {
         if let Some(line) = self.line(self.bar.elapsed()) {
-            // Work continues even if standard error is closed.
-            let _ = writeln!(std::io::stderr(), "{line}");
+            crate::note!("{line}");
         }
     }
 
