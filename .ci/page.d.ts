@@ -15,7 +15,7 @@ type Wish =
 type Field = 'speed' | 'victim' | 'peer' | 'lasting' | 'sql';
 type Elements = Record<Field, HTMLSelectElement | HTMLInputElement> &
   Record<'play' | 'restart' | 'rewind' | 'undo' | 'heal' | 'cut' | 'send', HTMLButtonElement> &
-  Record<'said' | 'checks' | 'console' | 'head', HTMLElement> & { actions: { children: HTMLCollectionOf<HTMLButtonElement> } };
+  Record<'said' | 'checks' | 'console' | 'head' | 'save', HTMLElement> & { actions: { children: HTMLCollectionOf<HTMLButtonElement> } };
 
 // The globals of the older scripts in sim/src/explain/html.
 declare const run: {
@@ -24,7 +24,7 @@ declare const run: {
   verdict_line: string;
   odds: Odds | null;
   /** Only in the live view. */
-  live: { added: Added[]; peace_ns: number; checks: [string, number][] };
+  live: { added: Added[]; peace_ns: number; checks: [string, number][]; version: number };
 };
 /** Not every kind of event has a `text`. A note has one. */
 declare const events: { at_ns: number; what: string; text: string }[];

@@ -189,7 +189,7 @@ pub(crate) fn count_probes(
     if interrupt::has_come() {
         // The bar is locked while something is printed beside it.
         let played = progress.done();
-        progress.aside(|| eprintln!("the counts are those of the first {played} seeds"));
+        progress.aside(|| commands::note!("the counts are those of the first {played} seeds"));
     }
     counts
 }

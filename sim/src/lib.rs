@@ -13,6 +13,8 @@
 //! - `real` runs the workloads against real servers, and `model` explores all schedules of small Raft clusters.
 //! - [`cli`] is the command line.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic at a closed pipe: use `commands::output`")]
+
 pub mod cli;
 pub mod explain;
 pub mod inspect;

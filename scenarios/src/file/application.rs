@@ -7,10 +7,14 @@ use std::sync::{Arc, OnceLock};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sim_core::account::{Account, Item, ItemKind};
+use sim_core::verdict::Finding;
 
+use super::rules::slug;
 use super::script::{self, Command, DEFAULT_SEED, Script, Value, Variables};
 use super::setup::{self, Image};
 use super::source::{Mistake, Source, quoted, suggest};
+use crate::faults::Fault;
 
 /// The most steps of one statement of a script, and of one invariant. A step is a row that an operator looks at.
 pub const MAX_STATEMENT_STEPS: u64 = 10_000_000;
@@ -42,6 +46,12 @@ pub struct Application {
     pub(super) expected: BTreeSet<String>,
     /// Whether some seeds give many transactions the same random values.
     pub(super) hot_spots: bool,
+    /// Tells the faults that the user has written from those that a seed has drawn.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) faults: Vec<WrittenFault>,
+    /// The rules that are not judged, because a sweep has excused them, like `invariant/no-seat-is-sold-twice`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) excused: BTreeSet<String>,
     #[serde(skip)]
     pub(super) loaded: Cache,
 }
@@ -53,6 +63,51 @@ pub(super) struct Transaction {
     /// How often it is drawn, relative to the others.
     pub weight: u32,
     pub script: Source,
+    /// Whether a sweep may miss it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rare: bool,
+    /// Whether the database is expected to refuse it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails: bool,
+}
+
+/// A `[[fault]]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct WrittenFault {
+    pub fault: Fault,
+    /// Whether a sweep may miss it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rare: bool,
+}
+
+impl WrittenFault {
+    pub fn item(&self) -> Item {
+        Item::new(ItemKind::Fault, &format!("{}: {}", self.fault.when, self.fault.kind))
+    }
+}
+
+/// An invariant that is judged.
+pub struct Rule<'a> {
+    pub(super) invariant: &'a Invariant,
+    /// Its name in a signature, which no other invariant of the file has.
+    pub(super) slug: String,
+}
+
+impl Rule<'_> {
+    pub fn item(&self) -> Item {
+        Item::new(ItemKind::Invariant, &self.invariant.name)
+    }
+
+    /// Whether it must hold after each commit, and not only in the end.
+    pub fn is_lasting(&self) -> bool {
+        !self.invariant.is_final
+    }
+
+    pub fn asks_told(&self) -> bool {
+        self.invariant.asks_told()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -97,8 +152,6 @@ pub(super) struct Parsed {
     pub scripts: Vec<Script>,
     /// The same. The names of operations are static, so these few bytes are never freed.
     pub names: Vec<&'static str>,
-    /// The lines of the scripts that plainly write, like `shop.toml:12`.
-    pub writes: Vec<String>,
 }
 
 impl Application {
@@ -111,16 +164,14 @@ impl Application {
             let sources = || self.transactions.iter().map(|transaction| &transaction.script);
             let parse = |source: &Source| Script::parse(&source.text).map_err(|flaw| source.mistake(flaw));
             let scripts = sources().map(parse).collect::<Result<Vec<_>, _>>()?;
-            let mut writes = Vec::new();
             for (script, source) in scripts.iter().zip(sources()) {
                 script::check_variables(script, &scripts, &self.given()).map_err(|flaw| source.mistake(flaw))?;
-                writes.extend(script::writes(script).map(|at| source.name_line(at)));
             }
             self.setup
                 .iter()
                 .try_for_each(|source| setup::check_commands(source).map_err(|flaw| source.mistake(flaw)))?;
             let names = self.transactions.iter().map(|transaction| &*transaction.name.clone().leak()).collect();
-            Ok(Parsed { scripts, names, writes })
+            Ok(Parsed { scripts, names })
         })
     }
 
@@ -162,6 +213,39 @@ impl Application {
     pub(super) fn has_rules(&self) -> bool {
         let mut commands = self.parsed().scripts.iter().flat_map(|script| &script.commands);
         !self.invariants.is_empty() || commands.any(|(command, _)| matches!(command, Command::Assert(_)))
+    }
+
+    /// The invariants that are not excused.
+    pub fn rules(&self) -> impl Iterator<Item = Rule<'_>> {
+        let mut taken = BTreeSet::new();
+        let rules = self.invariants.iter().map(move |invariant @ Invariant { name, .. }| {
+            // Names like "x > 0" and "x < 0" have the same words, and one excuse must not cover both.
+            let numbered = (2..=usize::MAX).map(|number| format!("{}-{number}", slug(name)));
+            let mut slugs = std::iter::once(slug(name)).chain(numbered);
+            Rule { invariant, slug: slugs.find(|slug| taken.insert(slug.clone())).expect("a number is free") }
+        });
+        rules.filter(|rule| !self.is_excused("invariant", &rule.slug))
+    }
+
+    /// Whether the rule with this checker and this anomaly is not judged.
+    pub fn is_excused(&self, checker: &str, anomaly: &str) -> bool {
+        self.excused.contains(&format!("{checker}/{anomaly}"))
+    }
+
+    /// The same application without the rule that a finding is about. `None` if that changes nothing.
+    pub fn past(&self, excused: &Finding) -> Option<Self> {
+        let mut application = self.clone();
+        application.excused.insert(format!("{}/{}", excused.checker, excused.anomaly)).then_some(application)
+    }
+
+    /// Whether a run that has no finding on this rule has really judged it. A vacuous run skips the final invariants.
+    pub fn has_judged(&self, rule: &Finding, account: &Account) -> bool {
+        let mut invariants = self.rules().filter(|it| rule.checker == "invariant" && it.slug == rule.anomaly);
+        invariants.all(|it| account.has_exercised(&it.item()))
+    }
+
+    pub fn written_faults(&self) -> &[WrittenFault] {
+        &self.faults
     }
 
     pub(super) fn position_of(&self, name: &str) -> Option<usize> {

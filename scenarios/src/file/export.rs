@@ -14,7 +14,7 @@ use engine::sql::parse_all;
 
 use super::application::{Application, Invariant, IsolationLevel};
 use super::interleaving::{Ending, Interleaving, Statement, Transaction};
-use super::rules::{CREATE_TOLD, FILL_TOLD, slug};
+use super::rules::{CREATE_TOLD, FILL_TOLD};
 use super::source::Source;
 
 /// A failure of a scenario file, and the run that has led to it.
@@ -118,7 +118,7 @@ impl Application {
             // That is long enough to send the next statement meanwhile.
             let _ = writeln!(script, "holds_rows=1\nquery {}", word(&row_holds("interval '2 s'", 0.5)));
         }
-        let broken = self.invariants.iter().find(|it| Some(slug(&it.name).as_str()) == *invariant);
+        let broken = self.rules().find(|it| Some(it.slug.as_str()) == *invariant).map(|it| it.invariant);
         if let Some(broken) = broken.filter(|it| !it.is_final && !it.asks_told()) {
             let _ = writeln!(script, "never={}", word(&rows_of(broken)));
         }

@@ -14,15 +14,16 @@
 //! | `replica`, `rules`, `anomaly` | evaluate the invariants on the committed log, and explain a broken one |
 //! | [`interleaving`], [`serial_orders`] | list the statements of a run on any database, and test whether they are a race |
 //! | `repair`, [`export`] | play a story with an edited file or in a serial order, and write it as a script for psql |
-//! | `coverage` | tells which lines, writes and rules a run has reached |
+//! | `account`, `caveats` | count what a run has exercised, and say what limits its pass |
 //! | [`real`] | runs the setup and the invariants on a real database |
 //!
 //! The rules are judged after the run, and after the engine's own checkers. So they change no run, and a bug of the engine is
 //! not taken for a mistake of the user.
 
+mod account;
 mod anomaly;
 mod application;
-mod coverage;
+mod caveats;
 pub(crate) mod draw;
 pub mod export;
 mod faults;
@@ -42,14 +43,17 @@ pub(crate) mod transcript;
 mod workers;
 
 use serde::{Deserialize, Serialize};
+use sim_core::verdict::Finding;
 
-pub use self::application::{Application, IsolationLevel, MAX_STATEMENT_STEPS};
-pub use self::coverage::Coverage;
+pub use self::account::changed_rows;
+pub use self::application::{Application, IsolationLevel, MAX_STATEMENT_STEPS, Rule, WrittenFault};
+pub use self::caveats::caveats;
 pub use self::draw::Call;
 pub use self::faults::{actions, parse_duration, parse_fault};
 pub use self::repair::in_order;
 pub use self::replica::{Logged, Replica};
 pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, slug};
+pub use self::script::is_write;
 pub use self::source::{Mistake, quoted, suggest};
 pub use self::workers::Worker;
 use crate::faults::{Fault, FaultChoice};
@@ -92,9 +96,9 @@ impl ScenarioFile {
         self.application.has_rules() || !self.workers.is_empty()
     }
 
-    /// The lines of the scripts that are meant to change rows, like `shop.toml:12`.
-    pub fn writes(&self) -> &[String] {
-        &self.application.parsed().writes
+    /// See [`Application::past`].
+    pub fn past(&self, excused: &Finding) -> Option<Self> {
+        Some(Self { application: self.application.past(excused)?.into(), ..self.clone() })
     }
 
     pub fn workers(&self) -> &[Worker] {

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use sim_hardware::faults::{FaultName, Selection};
 use toml::de::{DeTable, DeValue};
 
-use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction};
+use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction, WrittenFault};
 use super::script::is_name;
 use super::source::{Flaw, Mistake, Source};
 use super::table::{Item, Table, syntax_error};
@@ -78,13 +79,20 @@ impl Reader<'_> {
             let message = format!("`{}` runs a program, and programs need a real database", item.key);
             return Err(item.flaw(message, "add --on postgres"));
         }
+        if ["migrate", "worker"].iter().any(|key| top.items.contains_key(key)) {
+            check_fits_postgres(&top)?;
+        }
         let mut names = BTreeSet::new();
         let workers = workers::read(&top, |table| name(table, "worker", &mut names))?;
         let nodes = top.get("nodes", |item| item.number(1..=MAX_NODES.into()))?.map(|nodes| nodes as u8);
         let clients = top.get("clients", |item| item.number(1..=MAX_CLIENTS))?;
         let duration_us = top.get("duration", |item| item.duration(crate::Overrides::DURATIONS_US))?;
         let bounds = faults::Bounds { nodes, clients, duration_us };
-        let fault = |item: Item<'_>| faults::read(&item.table(&faults::keys())?, &bounds);
+        let fault = |item: Item<'_>| {
+            let table = item.table(&[faults::keys(), vec!["rare"]].concat())?;
+            Ok(WrittenFault { fault: faults::read(&table, &bounds)?, is_rare: flag(&table, "rare")? })
+        };
+        let faults = all(&top, "fault").into_iter().map(fault).collect::<Result<Vec<_>, Flaw>>()?;
         let isolation = |item: Item<'_>| {
             let name = item.text()?;
             name.parse()
@@ -99,8 +107,8 @@ impl Reader<'_> {
             timeout_ms: top.get("timeout", |item| item.duration(200_000..=15_000_000))?.map(|us| (us / 1_000) as u32),
             isolation: top.get("isolation", isolation)?,
             random_faults: top.get("faults", random_faults)?,
-            faults: all(&top, "fault").into_iter().map(fault).collect::<Result<_, _>>()?,
-            application: Arc::new(self.application(&top, !workers.is_empty())?),
+            faults: faults.iter().map(|written| written.fault.clone()).collect(),
+            application: Arc::new(Application { faults, ..self.application(&top, !workers.is_empty())? }),
             migration: top.get("migrate", workers::command)?,
             workers,
         })
@@ -112,12 +120,14 @@ impl Reader<'_> {
             of_files.chain(all(top, "setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
         let (mut transactions, mut names) = (Vec::new(), BTreeSet::new());
         for item in all(top, "transaction") {
-            let table = item.table(&["name", "weight", "script", "file"])?;
+            let table = item.table(&["name", "weight", "script", "file", "rare", "fails"])?;
             let script = table.one_of("transaction", &["script", "file"])?;
             transactions.push(Transaction {
                 name: name(&table, "transaction", &mut names)?,
                 weight: table.get("weight", |item| item.number(0..=1_000_000))?.unwrap_or(1),
                 script: if script.key == "file" { self.other_file(script)? } else { self.inline(script)? },
+                is_rare: flag(&table, "rare")?,
+                fails: flag(&table, "fails")?,
             });
         }
         if !has_workers && transactions.iter().all(|transaction| transaction.weight == 0) {
@@ -146,6 +156,8 @@ impl Reader<'_> {
             retries: top.get("retries", |item| item.number(0..=MAX_RETRIES))?.unwrap_or(DEFAULT_RETRIES),
             expected: all(top, "expect").into_iter().map(sqlstate).collect::<Result<_, _>>()?,
             hot_spots: top.get("hot_spots", Item::boolean)?.unwrap_or(true),
+            faults: Vec::new(),
+            excused: BTreeSet::new(),
             loaded: Cache::default(),
         })
     }
@@ -201,6 +213,26 @@ impl Reader<'_> {
 
 fn all<'a>(table: &Table<'a>, key: &str) -> Vec<Item<'a>> {
     table.items.get(key).map(|item| item.list()).unwrap_or_default()
+}
+
+pub(super) fn flag(table: &Table<'_>, key: &str) -> Result<bool, Flaw> {
+    Ok(table.get(key, Item::boolean)?.unwrap_or(false))
+}
+
+/// A file with commands runs only on PostgreSQL, so what describes Orrery's cluster could never have an effect.
+fn check_fits_postgres(top: &Table<'_>) -> Result<(), Flaw> {
+    if let Some(item) = ["nodes", "fault"].iter().find_map(|key| top.items.get(key)) {
+        let message =
+            format!("`{}` is for Orrery's cluster, and a file with commands runs on one PostgreSQL", item.key);
+        return Err(item.flaw(message, "remove it"));
+    }
+    let check_faults = |item: Item<'_>| match item.faults()? {
+        named @ Selection::Named(_) => named.among(&[((), FaultName::Reset)]).map(drop).map_err(|error| {
+            item.flaw("a file with commands runs on PostgreSQL, where only connections fail", error.to_string())
+        }),
+        _ => Ok(()),
+    };
+    top.get("faults", check_faults).map(drop)
 }
 
 fn name(table: &Table<'_>, what: &str, taken: &mut BTreeSet<String>) -> Result<String, Flaw> {

@@ -6,18 +6,19 @@ use std::sync::Arc;
 
 use engine::sql::SqlState;
 use engine::sql::types::Value;
+use sim_core::account::{Account, Vacuity};
 
-use super::application::{Application, Invariant, IsolationLevel};
+use super::application::{Application, IsolationLevel, Rule};
 use super::export;
 use super::interleaving::Interleaving;
-use super::rules::{self, CREATE_TOLD, FILL_TOLD, NOTHING_DONE, Objection, ObjectionKind};
+use super::rules::{self, CREATE_TOLD, FILL_TOLD, Objection, ObjectionKind};
 use super::setup::next_statement;
 use super::source::{Flaw, Mistake, Source, quoted};
 use super::transcript::Ending;
 use super::workers::MAX_WORKERS;
 use super::{Call, ScenarioFile, run};
 use crate::FaultsMode;
-use crate::client::{Client, Failure, Rows};
+use crate::client::{Client, Failure};
 use crate::faults::FaultClass;
 use crate::recorder::Recorder;
 use crate::workloads::{Session, backoff_us, real::is_transient};
@@ -88,7 +89,7 @@ impl ScenarioFile {
 
     /// Whether it has an invariant with `never`, and with this [name](Objection::name).
     pub fn has_lasting_invariant(&self, name: &str) -> bool {
-        self.application.invariants.iter().any(|it| !it.is_final && rules::slug(&it.name) == name)
+        self.application.rules().any(|rule| rule.is_lasting() && rule.slug == name)
     }
 
     pub fn has_migration(&self) -> bool {
@@ -101,6 +102,12 @@ impl ScenarioFile {
             choice.mode != FaultsMode::None
                 && choice.classes.as_ref().is_none_or(|all| all.contains(&FaultClass::Disconnect))
         })
+    }
+
+    /// The names in its key `faults` that do not describe a lost connection.
+    pub fn faults_of_nodes(&self) -> Vec<String> {
+        let named = self.random_faults.iter().flat_map(|choice| choice.classes.iter().flatten());
+        named.filter(|class| **class != FaultClass::Disconnect).map(ToString::to_string).collect()
     }
 
     pub fn duration_us(&self) -> Option<u64> {
@@ -178,26 +185,34 @@ pub async fn run_scripts<C: Client>(
     }
 }
 
-/// Evaluates the invariants that must hold at any moment, except those that ask what clients were told. Returns how many have
-/// answered.
-pub async fn watch<C: Client>(application: &Application, client: &mut C) -> Result<u64, Objection> {
-    let mut answered = 0;
-    for invariant in application.invariants.iter().filter(|it| !it.is_final && !it.asks_told()) {
-        answered += u64::from(evaluate(invariant, client).await?);
+/// The invariants that a client can query while the others work. It cannot know what they were told.
+pub fn watched(application: &Application) -> impl Iterator<Item = Rule<'_>> {
+    application.rules().filter(|rule| rule.is_lasting() && !rule.asks_told())
+}
+
+/// Evaluates the [`watched`] invariants once.
+pub async fn watch<C: Client>(
+    application: &Application,
+    client: &mut C,
+    account: &mut Account,
+) -> Result<(), Objection> {
+    for rule in watched(application) {
+        evaluate(&rule, client, account).await?;
     }
-    Ok(answered)
+    Ok(())
 }
 
 /// Judges the scripts and their assertions, and evaluates all invariants once the clients have stopped. Retries until the database
-/// answers, so the caller must limit the time. Returns how often a rule was checked.
+/// answers, so the caller must limit the time.
 pub async fn judge<C: Client>(
     application: &Application,
     client: &mut C,
     recorder: &Recorder,
-) -> Result<u64, Objection> {
-    let asserted = judge_scripts(recorder).map_err(|objection| with_statements(objection, recorder))?;
-    let judged = judge_invariants(application, client, &told(recorder)).await;
-    Ok(asserted + judged.map_err(|objection| with_statements(objection, recorder))?)
+    account: &mut Account,
+) -> Result<(), Objection> {
+    judge_scripts(application, recorder, account).map_err(|objection| with_statements(objection, recorder))?;
+    let judged = judge_invariants(application, client, &told(recorder), account).await;
+    judged.map_err(|objection| with_statements(objection, recorder))
 }
 
 /// Adds the statements of the transactions that an objection names, and of those that overlap them.
@@ -211,11 +226,12 @@ fn with_statements(mut objection: Objection, recorder: &Recorder) -> Objection {
     objection
 }
 
-/// The part of [`judge`] that needs no database. Returns how often an assertion was checked.
-pub fn judge_scripts(recorder: &Recorder) -> Result<u64, Objection> {
+/// The part of [`judge`] that needs no database. `account` is [that of the scripts](Application::account).
+pub fn judge_scripts(application: &Application, recorder: &Recorder, account: &Account) -> Result<(), Objection> {
     let attempts = rules::attempts(recorder);
-    for attempt in &attempts {
-        let Some(Ending::Assertion { place, condition, values }) = &attempt.transcript.ending else { continue };
+    if let Some(attempt) = rules::first_refuted(application, &attempts)
+        && let Some(Ending::Assertion { place, condition, values }) = &attempt.transcript.ending
+    {
         let with = if values.is_empty() { String::new() } else { format!(", with {values}") };
         return Err(Objection {
             kind: ObjectionKind::Assertion,
@@ -227,11 +243,9 @@ pub fn judge_scripts(recorder: &Recorder) -> Result<u64, Objection> {
             serials: vec![attempt.transcript.serial],
         });
     }
-    match rules::check_vacuity(&attempts) {
-        // Faults can take a whole round. The caller counts the commits of all rounds.
-        Err(objection) if objection.name != NOTHING_DONE => Err(objection),
-        _ => Ok(recorder.compared),
-    }
+    // Faults can take a whole round. The caller judges the sum of all rounds.
+    rules::check_vacuity(&attempts, account)
+        .or_else(|it| if it.name == Vacuity::NOTHING_DONE { Ok(()) } else { Err(it) })
 }
 
 /// The rows of `sim.told`, as a text that can go to another process.
@@ -239,33 +253,34 @@ pub fn told(recorder: &Recorder) -> String {
     rules::told(&rules::attempts(recorder), u64::MAX)
 }
 
-/// The part of [`judge`] that needs of the clients only what they were [`told`]. Returns the number of invariants.
+/// The part of [`judge`] that needs of the clients only what they were [`told`].
 pub async fn judge_invariants<C: Client>(
     application: &Application,
     client: &mut C,
     told: &str,
-) -> Result<u64, Objection> {
-    if let Some(asker) = application.invariants.iter().find(|it| it.asks_told()) {
+    account: &mut Account,
+) -> Result<(), Objection> {
+    if let Some(asker) = application.rules().find(Rule::asks_told) {
         let told = Value::from(told);
         let mut tries = 0;
         while let Err(failure) = fill_told(client, &told).await {
             if let Failure::Failed(error) = &failure
                 && !is_transient(&failure)
             {
-                return Err(rules::objection_to(asker, &Err(error.clone()), None));
+                return asker.judge(&Err(error.clone()), None, account);
             }
             client.sleep(backoff_us(tries)).await;
             tries += 1;
         }
     }
-    for invariant in &application.invariants {
+    for rule in application.rules() {
         let mut tries = 0;
-        while !evaluate(invariant, client).await? {
+        while !evaluate(&rule, client, account).await? {
             client.sleep(backoff_us(tries)).await;
             tries += 1;
         }
     }
-    Ok(application.invariants.len() as u64)
+    Ok(())
 }
 
 fn with_own_told(sql: &str) -> String {
@@ -283,18 +298,26 @@ async fn fill_told<C: Client>(client: &mut C, told: &Value) -> Result<(), Failur
     client.execute(&with_own_told(FILL_TOLD), std::slice::from_ref(told)).await.map(drop)
 }
 
+/// The query of an invariant for a real database.
+pub fn query_of(rule: &Rule<'_>) -> String {
+    with_own_told(&rule.invariant.query.text)
+}
+
+/// Whether the query of an invariant may succeed later. A client that must not hold up the others does not wait for their locks.
+pub fn is_temporary(failure: &Failure) -> bool {
+    is_transient(failure) || matches!(failure, Failure::Failed(error) if error.state == SqlState::LOCK_NOT_AVAILABLE)
+}
+
 /// Returns whether the database has answered.
-async fn evaluate<C: Client>(invariant: &Invariant, client: &mut C) -> Result<bool, Objection> {
+async fn evaluate<C: Client>(rule: &Rule<'_>, client: &mut C, account: &mut Account) -> Result<bool, Objection> {
     client.open_session().await;
-    let result = match client.send(&with_own_told(&invariant.query.text)).await.result {
+    let result = match client.send(&query_of(rule)).await.result {
         Ok(mut results) => Ok(results.pop().unwrap_or_default()),
-        // A client that must not hold up the others does not wait for their locks.
-        Err(Failure::Failed(error)) if error.state == SqlState::LOCK_NOT_AVAILABLE => return Ok(false),
-        Err(Failure::Failed(error)) if !crate::workloads::is_expected(&error) => Err(error),
-        Err(_) => return Ok(false),
+        Err(ref failure @ Failure::Failed(ref error)) if !is_temporary(failure) => Err(error.clone()),
+        Err(failure) => {
+            account.count(rule.item()).stop(&failure.to_string());
+            return Ok(false);
+        }
     };
-    match &result {
-        Ok(Rows { rows, .. }) if rows.is_empty() => Ok(true),
-        _ => Err(rules::objection_to(invariant, &result, Some(client.now()))),
-    }
+    rule.judge(&result, Some(client.now()), account).map(|()| true)
 }

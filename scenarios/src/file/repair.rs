@@ -39,14 +39,22 @@ impl ScenarioFile {
         notes
     }
 
+    /// This file in the place of an earlier version. The faults of the story stay, and so do its excuses.
+    #[must_use]
+    pub fn in_story_of(&self, earlier: &Application) -> Self {
+        let (faults, excused) = (earlier.faults.clone(), earlier.excused.clone());
+        let application = Application { faults, excused, ..Application::clone(&self.application) };
+        Self { application: Arc::new(application), ..self.clone() }
+    }
+
     /// The same clients, transactions and faults, with the setup, the scripts, the rules and the client's options of this file.
     pub fn replace_in(&self, scenario: &Scenario) -> Result<Scenario, String> {
-        let Workload::File { isolation, .. } = scenario.workload else {
+        let Workload::File { application: earlier, isolation } = &scenario.workload else {
             return Err("the trace has a built-in workload, and no scenario file".to_owned());
         };
         let mut edited = scenario.clone();
-        let isolation = self.isolation.unwrap_or(isolation);
-        edited.workload = Workload::File { application: Arc::clone(&self.application), isolation };
+        let isolation = self.isolation.unwrap_or(*isolation);
+        edited.workload = Workload::File { application: self.in_story_of(earlier).application, isolation };
         edited.client_timeout_ms = self.timeout_ms.unwrap_or(scenario.client_timeout_ms);
         for step in edited.clients.iter_mut().flat_map(|client| &mut client.steps) {
             if let Operation::Run { name, serial, values } = &mut step.operation {

@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::sql::types::{Dialect, Value};
-use engine::sql::{self, Prepared, SqlState};
+use engine::sql::{self, Prepared};
+use sim_core::account::{Account, Vacuity};
 
 use super::anomaly::{self, History, Suspect};
-use super::application::{Application, Invariant, MAX_STATEMENT_STEPS};
+use super::application::{Application, Invariant, MAX_STATEMENT_STEPS, Rule};
 use super::interleaving::{Interleaving, Origin, Statement, Transaction};
 use super::replica::{Logged, Replica};
 use super::setup::Image;
@@ -23,9 +24,6 @@ pub(super) const CREATE_TOLD: &str = "CREATE TABLE sim.told (serial bigint PRIMA
                            outcome text, sqlstate text, attempts integer)";
 pub(super) const FILL_TOLD: &str = "INSERT INTO sim.told SELECT (r->>0)::bigint, (r->>1)::integer, r->>2, r->3, r->>4, r->>5, (r->>6)::integer \
                          FROM jsonb_array_elements($1::jsonb) AS rows (r)";
-
-/// A script that aborts less often may only have had bad luck with its data.
-const MANY_ABORTS: usize = 3;
 
 /// How many offending rows are shown.
 const SHOWN_ROWS: usize = 10;
@@ -52,7 +50,7 @@ pub struct Objection {
 pub enum ObjectionKind {
     Invariant,
     Assertion,
-    /// The scripts did not run well enough to test anything.
+    /// The scripts did not run well enough to test anything, or the query of an invariant fails.
     Vacuous,
 }
 
@@ -116,31 +114,28 @@ pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mist
 }
 
 /// Judges a run of a scenario file by the merged record of its clients and by its committed log. `is_at_rest` says whether the
-/// cluster has recovered in the end. Adds to `comparisons` how often a rule was checked, also if one is broken.
+/// cluster has recovered in the end. Adds the checks of the invariants to the [account](Application::account) of the run, also if
+/// one is broken.
 pub fn judge(
     scenario: &Scenario,
     recorder: &Recorder,
     log: &[Logged],
     is_at_rest: bool,
-    comparisons: &mut u64,
+    account: &mut Account,
 ) -> Result<(), Objection> {
     let Some(application) = scenario.application() else { return Ok(()) };
     let attempts = attempts(recorder);
-    let is_refuted = |attempt: &&Attempt<'_>| matches!(attempt.transcript.ending, Some(Ending::Assertion { .. }));
-    let refuted = attempts.iter().filter(is_refuted).min_by_key(|attempt| attempt.complete);
-    *comparisons += recorder.compared + u64::from(refuted.is_some());
-    if application.invariants.is_empty() && refuted.is_none() {
-        return check_vacuity(&attempts);
+    let (rules, refuted) = (application.rules().collect::<Vec<_>>(), first_refuted(application, &attempts));
+    let vacuity = check_vacuity(&attempts, account);
+    if rules.is_empty() && refuted.is_none() {
+        return vacuity;
     }
     let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
     let mut check = |history: &History<'_>, at_ns: Option<u64>| {
         let time = at_ns.or(log.last().map(|last| last.at_ns + 1)).unwrap_or(0);
-        for invariant in application.invariants.iter().filter(|it| !it.is_final || at_ns.is_none()) {
-            *comparisons += 1;
-            match evaluate(&history.replica, invariant, &attempts, time) {
-                Ok(rows) if rows.rows.is_empty() => {}
-                result => return Err(broken(history, invariant, &result, at_ns)),
-            }
+        for rule in rules.iter().filter(|rule| rule.is_lasting() || at_ns.is_none()) {
+            let result = evaluate(&history.replica, rule.invariant, &attempts, time);
+            rule.judge(&result, at_ns, account).map_err(|plain| explained(history, plain))?;
         }
         Ok(())
     };
@@ -154,11 +149,19 @@ pub fn judge(
         return Err(refutation(&history, attempt));
     }
     // If the scripts did not run, a rule about their results may be broken for that reason alone.
-    let vacuity = check_vacuity(&attempts);
-    if is_at_rest && !vacuity.as_ref().is_err_and(|objection| objection.name != NOTHING_DONE) {
+    if is_at_rest && !vacuity.as_ref().is_err_and(|objection| objection.name != Vacuity::NOTHING_DONE) {
         check(&history, None)?;
     }
     vacuity
+}
+
+/// The first attempt whose assertion has failed without an excuse.
+pub(super) fn first_refuted<'a, 'b>(application: &Application, attempts: &'a [Attempt<'b>]) -> Option<&'a Attempt<'b>> {
+    let is_refuted = |attempt: &&Attempt<'_>| {
+        matches!(attempt.transcript.ending, Some(Ending::Assertion { .. }))
+            && !application.is_excused("assertion", &slug(attempt.name))
+    };
+    attempts.iter().filter(is_refuted).min_by_key(|attempt| attempt.complete)
 }
 
 pub(super) fn attempts(recorder: &Recorder) -> Vec<Attempt<'_>> {
@@ -215,14 +218,10 @@ pub(super) fn told(attempts: &[Attempt<'_>], at_ns: u64) -> String {
     format!("[{}]", last.into_values().map(row).collect::<Vec<_>>().join(","))
 }
 
-fn broken(
-    history: &History<'_>,
-    invariant: &Invariant,
-    result: &Result<Rows, sql::Error>,
-    at_ns: Option<u64>,
-) -> Objection {
-    let plain = objection_to(invariant, result, at_ns);
-    if result.is_err() {
+/// Adds the cause to the objection of an invariant.
+fn explained(history: &History<'_>, plain: Objection) -> Objection {
+    let at_ns = plain.at_ns;
+    if plain.kind != ObjectionKind::Invariant {
         return plain;
     }
     let because = |cause: &str| Objection { message: format!("{}{cause}", plain.message), ..plain.clone() };
@@ -241,25 +240,38 @@ fn broken(
     Objection { operations: explanation.operations, ..objection }
 }
 
-/// Says what the query of an invariant has returned, but not why.
-pub(super) fn objection_to(invariant: &Invariant, result: &Result<Rows, sql::Error>, at_ns: Option<u64>) -> Objection {
-    let (rule, place) = (format!("the invariant {}", quoted(&invariant.name)), invariant.query.name_line(0));
-    let name = slug(&invariant.name);
-    let (name, message, evidence) = match result {
-        // With a name of its own, shrinking cannot take it for a broken rule.
-        Err(error) => {
-            (format!("error-in-{name}"), format!("{rule} cannot be evaluated"), vec![format!("{place}: {error}")])
+impl Rule<'_> {
+    /// Counts what the query has returned. An objection does not say why the rule is broken.
+    pub fn judge(
+        &self,
+        result: &Result<Rows, sql::Error>,
+        at_ns: Option<u64>,
+        account: &mut Account,
+    ) -> Result<(), Objection> {
+        let (count, place) = (account.count(self.item()), || self.invariant.query.name_line(0));
+        let rows = result.as_ref().map_err(|error| {
+            let (name, evidence) = (format!("error-in-{}", self.slug), format!("{}: {error}", place()));
+            count.stop(&evidence);
+            Objection::vacuous(&name, format!("{} cannot be evaluated", self.item()), vec![evidence])
+        })?;
+        count.check(rows.rows.is_empty());
+        if rows.rows.is_empty() {
+            return Ok(());
         }
-        Ok(rows) => {
-            let mut evidence = vec![format!("its query ({place}) returns:")];
-            evidence.extend(rows.lines().take(SHOWN_ROWS).map(|line| format!("  {line}")));
-            let hidden = rows.rows.len().saturating_sub(SHOWN_ROWS);
-            evidence.extend((hidden > 0).then(|| format!("  and {hidden} more rows")));
-            (name, format!("{rule} is broken"), evidence)
-        }
-    };
-    let serials = result.as_ref().map(serials_in).unwrap_or_default();
-    Objection { kind: ObjectionKind::Invariant, name, message, evidence, at_ns, operations: Vec::new(), serials }
+        let mut evidence = vec![format!("its query ({}) returns:", place())];
+        evidence.extend(rows.lines().take(SHOWN_ROWS).map(|line| format!("  {line}")));
+        let hidden = rows.rows.len().saturating_sub(SHOWN_ROWS);
+        evidence.extend((hidden > 0).then(|| format!("  and {hidden} more rows")));
+        Err(Objection {
+            kind: ObjectionKind::Invariant,
+            name: self.slug.clone(),
+            message: format!("the invariant {} is broken", quoted(&self.invariant.name)),
+            evidence,
+            at_ns,
+            operations: Vec::new(),
+            serials: serials_in(rows),
+        })
+    }
 }
 
 fn serials_in(rows: &Rows) -> Vec<u64> {
@@ -284,65 +296,24 @@ fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
     }
 }
 
-/// The name of the objection to a run without a success.
-pub(super) const NOTHING_DONE: &str = "no-transaction-succeeded";
+impl Objection {
+    fn vacuous(name: &str, message: String, evidence: Vec<String>) -> Self {
+        let (kind, name) = (ObjectionKind::Vacuous, name.to_owned());
+        Self { kind, name, message, evidence, at_ns: None, operations: Vec::new(), serials: Vec::new() }
+    }
+}
 
-pub(super) fn check_vacuity(attempts: &[Attempt<'_>]) -> Result<(), Objection> {
-    let endings = |name: Option<&str>| -> Vec<&Ending> {
-        let last = attempts.iter().filter(|it| !it.transcript.is_retried && name.is_none_or(|name| it.name == name));
-        last.filter_map(|attempt| attempt.transcript.ending.as_ref()).collect()
-    };
-    let all = endings(None);
-    let vacuous = |name: &str, message| {
-        let mut counts: BTreeMap<&str, (usize, String)> = BTreeMap::new();
-        for (place, why) in all.iter().filter_map(|ending| ending.own_failure()) {
-            counts.entry(place).or_insert((0, why)).0 += 1;
-        }
-        let evidence =
-            counts.into_iter().map(|(place, (count, why))| format!("{place}, {count} times: {why}")).collect();
-        Err(Objection {
-            kind: ObjectionKind::Vacuous,
-            name: name.to_owned(),
-            message,
-            evidence,
-            at_ns: None,
-            operations: Vec::new(),
-            serials: Vec::new(),
-        })
-    };
-    if all.iter().any(|ending| ending.is_endless()) {
-        return vacuous("endless-statement", format!("a statement was stopped after {MAX_STATEMENT_STEPS} steps"));
+pub(super) fn check_vacuity(attempts: &[Attempt<'_>], account: &Account) -> Result<(), Objection> {
+    // Its client has given up, so the rest of the account is cut short.
+    let endless = attempts.iter().filter_map(|attempt| attempt.transcript.ending.as_ref()).find(|it| it.is_endless());
+    if let Some(Ending::Error { place, error, .. }) = endless {
+        let message = format!("a statement was stopped after {MAX_STATEMENT_STEPS} steps");
+        return Err(Objection::vacuous("endless-statement", message, vec![format!("{place}: {error}")]));
     }
-    let failed = all.iter().filter(|ending| ending.own_failure().is_some()).count();
-    let succeeded = all.iter().filter(|ending| ***ending == Ending::Ok).count();
-    if failed > succeeded {
-        return vacuous(
-            "failed-statements",
-            format!("{failed} transactions ended in errors of their own, and only {succeeded} succeeded"),
-        );
+    match account.vacuity() {
+        Some(Vacuity { anomaly, message, evidence, .. }) => Err(Objection::vacuous(anomaly, message, evidence)),
+        None => Ok(()),
     }
-    // Other data do not help against these errors, such as a column that does not exist.
-    let classes = [SqlState::SYNTAX_ERROR, SqlState::FEATURE_NOT_SUPPORTED];
-    let is_wrong = |ending: &&Ending| {
-        ending.error().is_some_and(|it| classes.iter().any(|&class| it.state.has_class_of(class)))
-            && ending.own_failure().is_some()
-    };
-    let names: BTreeSet<&str> = attempts.iter().map(|attempt| attempt.name).collect();
-    for name in names {
-        let own = endings(Some(name));
-        let aborted = own.iter().filter(|ending| matches!(ending, Ending::Aborted { .. })).count();
-        if (own.iter().any(is_wrong) || aborted >= MANY_ABORTS) && !own.contains(&&Ending::Ok) {
-            return vacuous(
-                "failed-statements",
-                format!("the transaction {} has a wrong statement or command, and never succeeded", quoted(name)),
-            );
-        }
-    }
-    if succeeded == 0 {
-        let message = format!("none of {} attempts succeeded before the time of the clients was over", attempts.len());
-        return vacuous(NOTHING_DONE, message);
-    }
-    Ok(())
 }
 
 /// A name as a part of a signature, like `no-seat-is-sold-twice`.

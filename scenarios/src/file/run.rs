@@ -131,6 +131,7 @@ impl<C: Client> Run<'_, '_, C> {
                     next = *to;
                     Ok(())
                 }
+                Command::Branch | Command::Rare => Ok(()),
                 Command::Assert(condition) => match self.holds(condition) {
                     Ok(false) => {
                         let (values, condition) =
@@ -162,6 +163,7 @@ impl<C: Client> Run<'_, '_, C> {
         let sent = self.transcript().statements.last_mut().expect("the statement is on record");
         (sent.snapshot, sent.committed) = (answer.snapshot, answer.committed);
         (sent.reply, sent.waited_for) = (Some(reply), answer.waited_for);
+        sent.tags = answer.result.iter().flatten().map(|rows| rows.tag.clone()).collect();
         answer.result
     }
 

@@ -37,6 +37,8 @@ pub(crate) struct Sent {
     pub at: u64,
     /// `None` until it comes.
     pub reply: Option<Reply>,
+    /// Those of its results, like `UPDATE 2`.
+    pub tags: Vec<String>,
     /// The sessions whose locks it has waited for.
     pub waited_for: Vec<u64>,
     /// The log index at which it has read.

@@ -22,6 +22,9 @@ pub struct Worker {
     pub command: String,
     /// How many copies run at once.
     pub count: u32,
+    /// Whether a sweep may miss its success, or its writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rare: bool,
 }
 
 pub(super) fn command(item: Item<'_>) -> Result<String, Flaw> {
@@ -45,11 +48,12 @@ pub(super) fn read(
         );
     }
     let worker = |item: Item<'_>| {
-        let table = item.table(&["name", "command", "count"])?;
+        let table = item.table(&["name", "command", "count", "rare"])?;
         Ok(Worker {
             name: name(&table)?,
             command: command(table.one_of("worker", &["command"])?)?,
             count: table.get("count", |item| item.number(1..=MAX_WORKERS))?.unwrap_or(1),
+            is_rare: super::read::flag(&table, "rare")?,
         })
     };
     let workers = list.list().into_iter().map(worker).collect::<Result<Vec<_>, Flaw>>()?;

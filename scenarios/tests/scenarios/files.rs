@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use scenarios::file::{EXAMPLE, Mistake, Replica, ScenarioFile, parse_duration, quoted};
 use scenarios::{Operation, Overrides, Scenario};
+use sim_core::account::Expectation;
 
 const SETUP: &str = "setup = 'CREATE TABLE seats (id int PRIMARY KEY)'\n";
 const TRANSACTION: &str = "[[transaction]]\nname = 'go'\nscript = 'SELECT 1'\n";
@@ -155,11 +156,17 @@ fn a_name_is_quoted_as_typed_but_cannot_control_a_terminal() {
 }
 
 #[test]
-fn a_file_knows_its_rules_and_its_writes() {
-    let reader = read(TRANSACTION, b"").unwrap();
-    assert!(!reader.has_rules() && reader.writes().is_empty());
-    let script = "'''\nDELETE FROM seats WHERE id = :serial;\n\\assert true'''";
-    let writer = read(format!("{SETUP}[[transaction]]\nname = 'go'\nscript = {script}"), b"").unwrap();
-    assert!(writer.has_rules());
-    assert_eq!(writer.writes(), ["a.toml:5"]);
+fn a_file_knows_its_items_and_which_of_them_are_rare() {
+    assert!(!read(TRANSACTION, b"").unwrap().has_rules());
+    let script = "'''\nDELETE FROM seats; DELETE FROM seats;\n\\if true\n\\rare\n\\assert true\n\\else\n\\assert true\n\\rare\n\
+                  DELETE FROM seats;\n\\endif\n\\assert true'''";
+    let file = read(format!("{SETUP}[[transaction]]\nname = 'go'\nscript = {script}"), b"").unwrap();
+    assert!(file.has_rules());
+    let account = file.application().account(&scenarios::Recorder::new());
+    let places = |is_rare: bool| {
+        let items = account.items().filter(|(_, count)| (count.expected == Expectation::Rare) == is_rare);
+        items.map(|(item, _)| item.place.trim_start_matches("a.toml:")).collect::<Vec<_>>()
+    };
+    assert_eq!(places(false), ["", "9", "5", "5 (command 2)", "10", "14"]);
+    assert_eq!(places(true), ["6", "12", "8"]);
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use checkers::transactions::Level;
 use scenarios::file::{IsolationLevel, ScenarioFile};
 use serde::{Deserialize, Serialize};
+use sim_core::verdict::Finding;
 use sim_hardware::draw::{Dice, below};
 
 use crate::error::{Error, refuse};
@@ -16,6 +17,7 @@ use crate::options::{Options, Promise, Protocol, Reads, Workload};
 use crate::phases::{Job, Phase};
 use crate::sql::read_scenario_for_server;
 use crate::sql::story::{Frame, MAX_TURNS, Story};
+use crate::workloads;
 
 const DEFAULT_SESSIONS: u32 = 5;
 pub(crate) const MAX_SESSIONS: u32 = 64;
@@ -96,10 +98,10 @@ impl Client {
     }
 
     /// The same story with an edited file, whose isolation level comes before the present one.
-    pub fn with_file(&self, file: Arc<ScenarioFile>) -> Result<Self, Error> {
+    pub fn with_file(&self, file: &ScenarioFile) -> Result<Self, Error> {
         let counts =
             |file: &ScenarioFile| file.workers().iter().map(|it| (it.name.clone(), it.count)).collect::<Vec<_>>();
-        if self.scenario.as_ref().is_some_and(|old| counts(old) != counts(&file)) {
+        if self.scenario.as_ref().is_some_and(|old| counts(old) != counts(file)) {
             return refuse(
                 "worker",
                 "the trace has other workers, or other counts: keep them as they were, or sweep the file",
@@ -111,8 +113,15 @@ impl Client {
         }
         client.options.isolation = file.isolation().or(self.imposed_isolation());
         client.options.scenario = Some(file.path().into());
-        client.scenario = Some(file);
+        client.scenario = Some(Arc::new(
+            self.scenario.as_ref().map_or_else(|| file.clone(), |old| file.in_story_of(old.application())),
+        ));
         client.checked()
+    }
+
+    /// The same client without the rule that a finding is about.
+    pub fn past(&self, excused: &Finding) -> Option<Self> {
+        Some(Self { scenario: Some(self.scenario.as_ref()?.past(excused)?.into()), ..self.clone() })
     }
 
     /// The same client with the story of a seed, if it runs a scenario file. On a server of its own, the story decides how long the
@@ -248,6 +257,11 @@ impl Client {
             client.scenario = client.scenario.map(|file| Arc::new(file.without_setup()));
         }
         Job { client, phase, seed, nodes: nodes.to_vec(), duration, patience }
+    }
+
+    /// The kinds of calls in its history. A scenario file has transactions instead.
+    pub fn calls(&self) -> &'static [&'static str] {
+        workloads::generator(self.options.workload).map_or(&[], |generator| generator.functions())
     }
 
     pub fn judge(&self) -> Judge {

@@ -9,6 +9,9 @@ use checkers::history::Outcome;
 use scenarios::file::interleaving::{Origin, Statement, with_answer};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sim_core::account::Account;
+
+use crate::protocols::Failure;
 
 /// What the two lines of a call have in common.
 #[derive(Serialize)]
@@ -34,25 +37,37 @@ struct Line<'a> {
     error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     statement: Option<&'a Statement>,
+    /// Whether the server does not know the request at all.
+    #[serde(rename = "unsupported?", skip_serializing_if = "std::ops::Not::not")]
+    is_unsupported: bool,
 }
 
 impl Event<'_> {
     pub fn invoke(&self, value: &Value) {
-        print(&Line { r#type: "invoke", event: self, value, error: None, statement: None });
+        print(&self.line("invoke", value));
     }
 
     pub fn invoke_statement(&self, statement: &Statement) {
         let value = &statement.sql.trim().trim_end_matches(';').into();
-        print(&Line { r#type: "invoke", event: self, value, error: None, statement: Some(statement) });
+        print(&Line { statement: Some(statement), ..self.line("invoke", value) });
     }
 
     pub fn complete_statement(&self, outcome: Outcome, statement: &Statement) {
         let value = &with_answer(&statement.sql, statement.reply.as_ref()).into();
-        print(&Line { r#type: word_of(outcome), event: self, value, error: None, statement: Some(statement) });
+        print(&Line { statement: Some(statement), ..self.line(word_of(outcome), value) });
     }
 
     pub fn complete(&self, outcome: Outcome, value: &Value, error: Option<&str>) {
-        print(&Line { r#type: word_of(outcome), event: self, value, error, statement: None });
+        print(&Line { error, ..self.line(word_of(outcome), value) });
+    }
+
+    pub fn fail(&self, value: &Value, failure: &Failure) {
+        let (error, is_unsupported) = (failure.to_string(), matches!(failure, Failure::Unsupported(_)));
+        print(&Line { error: Some(&error), is_unsupported, ..self.line(word_of(failure.outcome()), value) });
+    }
+
+    fn line<'a>(&'a self, r#type: &'a str, value: &'a Value) -> Line<'a> {
+        Line { r#type, event: self, value, error: None, statement: None, is_unsupported: false }
     }
 }
 
@@ -68,10 +83,13 @@ fn word_of(outcome: Outcome) -> &'static str {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Ruling {
-    /// So many scripts have run to their end.
-    Completed(usize),
-    /// Rules have held so often.
-    Held(u64),
+    /// What the scripts have exercised.
+    Scripts(Account),
+    Looked(Look),
+    /// The server cannot tell its commits.
+    Blind,
+    /// All invariants have held in the end.
+    Settled,
     Vacuous(String),
     /// `process` has evaluated the invariant, and is `None` for an assertion.
     Broken {
@@ -90,6 +108,21 @@ pub(crate) enum Ruling {
     Told(String),
 }
 
+/// What the watcher has seen after one answer.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Look {
+    /// How many commits the server has had so far.
+    pub commits: u64,
+    /// The invariants that have held, each with the number of commits of the state that it has seen.
+    pub held: Vec<(String, u64)>,
+    /// Those that could not be queried, each with the reason.
+    pub missed: Vec<(String, String)>,
+    /// The connection of the statement that has got the answer, and when that was sent.
+    pub after: Option<(u64, u64)>,
+    /// Whether that statement has committed a write.
+    pub has_written: bool,
+}
+
 impl Ruling {
     pub fn print(&self) {
         print(&serde_json::json!({ "ruling": self }));
@@ -102,7 +135,7 @@ fn print(line: &impl Serialize) {
     bytes.push(b'\n');
     if let Err(error) = std::io::stdout().write_all(&bytes) {
         // No session may go on: a write that is missing from the history would look like a bug of the database.
-        eprintln!("cannot print the history: {error}");
+        commands::note!("cannot print the history: {error}");
         std::process::exit(2);
     }
 }

@@ -13,6 +13,7 @@
 //! | `phases`, `sql` | the program, for the general workloads and for a user's scenario file |
 //! | `judge` | hands a history to the checker that fits the promise |
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic at a closed pipe: use `commands::output`")]
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "a real program, with clocks and threads")]
 
 mod client;

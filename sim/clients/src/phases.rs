@@ -69,7 +69,7 @@ pub fn main(arguments: &[String]) -> u8 {
         Err(Stop::NoAnswer(reason)) => (1, reason),
         Err(Stop::Mistake(reason)) => (2, reason),
     };
-    eprintln!("{}", reason.replace(char::is_control, " "));
+    commands::note!("{}", reason.replace(char::is_control, " "));
     code
 }
 
@@ -168,7 +168,7 @@ fn perform(session: &mut Session<'_, Box<dyn Store>>, call: &Call<'_>) -> Result
     let result = session.attempt(|store| (call.run)(store.as_mut()));
     match &result {
         Ok(answer) => event.complete(Outcome::Ok, answer.as_ref().unwrap_or(&call.value), None),
-        Err(failure) => event.complete(failure.outcome(), &call.value, Some(&failure.to_string())),
+        Err(failure) => event.fail(&call.value, failure),
     }
     result.map(drop)
 }

@@ -82,14 +82,14 @@ fn with_file(scenario: &Scenario, path: &Path) -> anyhow::Result<Scenario> {
         match (with_story.and_then(|client| client.story()), new.built_in_client()) {
             (Some(story), Some(client)) if let Some(sql) = client.file() => {
                 let drawn = with_story.and_then(|old| client.with_drawn_isolation(old.isolation_level()?));
-                new.with_client(drawn.as_ref().unwrap_or(client).with_story(story.clone()).with_file(Arc::clone(sql))?)
+                new.with_client(drawn.as_ref().unwrap_or(client).with_story(story.clone()).with_file(sql)?)
             }
             _ => new,
         }
     } else {
         let client =
             with_story.with_context(|| format!("the trace runs no scenario file of SQL that {name} could replace"))?;
-        let mut cluster = old.with_client(client.with_file(sim_clients::read_scenario_for_server(path)?)?);
+        let mut cluster = old.with_client(client.with_file(&*sim_clients::read_scenario_for_server(path)?)?);
         if client.has_own_server() {
             (cluster.file, cluster.folder) = (name, site::folder_of(path)?);
         }
@@ -99,7 +99,7 @@ fn with_file(scenario: &Scenario, path: &Path) -> anyhow::Result<Scenario> {
         for note in
             edited.notes_on_edits(earlier.application(), with_story.and_then(sim_clients::Client::imposed_isolation))
         {
-            eprintln!("note: {note}");
+            commands::note!("note: {note}");
         }
     }
     Ok(Scenario { hashes: Site::of(&cluster)?.hashes.clone(), cluster: Arc::new(cluster), ..scenario.clone() })
@@ -107,13 +107,15 @@ fn with_file(scenario: &Scenario, path: &Path) -> anyhow::Result<Scenario> {
 
 fn prepare(scenario: &Scenario) -> anyhow::Result<()> {
     if !scenario.cluster.folder.is_dir() {
-        eprintln!("warning: the folder of the scenario file is missing, so the commands run in the current one");
+        commands::note!("warning: the folder of the scenario file is missing, so the commands run in the current one");
     }
     if scenario.cluster.file().is_some() && scenario.cluster.story().is_none() {
-        eprintln!("warning: the trace is of a version that did not store its transactions, so its seed draws new ones");
+        commands::note!(
+            "warning: the trace is of a version that did not store its transactions, so its seed draws new ones"
+        );
     }
     for name in Site::of(&scenario.cluster)?.changed(&scenario.hashes) {
-        eprintln!("warning: {name} has changed since the trace was written, so the run may differ");
+        commands::note!("warning: {name} has changed since the trace was written, so the run may differ");
     }
     Ok(())
 }
@@ -135,7 +137,7 @@ pub fn run_as_helper() -> Option<ExitCode> {
         (first, []) if first == WORKER_COMMAND => match worker::serve() {
             Ok(()) => 0,
             Err(error) => {
-                eprintln!("error: {error}");
+                commands::note!("error: {error}");
                 2
             }
         },

@@ -42,6 +42,9 @@ pub(crate) struct Cluster {
     /// Texts of the logs for which faults can wait.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cues: Vec<String>,
+    /// The calls, commands of maintenance, texts of the logs and faults that a sweep may miss.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rare: Vec<String>,
     pub names: Names,
     #[serde(default = "ZeroTails::of_old_traces")]
     pub zero_tails: ZeroTails,

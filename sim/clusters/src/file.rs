@@ -18,7 +18,7 @@ use crate::faults::{Kind, NAMES};
 use crate::plan;
 
 const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
-const OPTIONAL: [&str; 11] = [
+const OPTIONAL: [&str; 12] = [
     "install",
     "path",
     "environment",
@@ -30,6 +30,7 @@ const OPTIONAL: [&str; 11] = [
     "failover",
     "leader",
     "cues",
+    "rare",
 ];
 
 /// The keys of the two kinds of clients.
@@ -61,7 +62,8 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
         let nodes = nodes(top.one_of("file", &["node"])?, &client)?;
         let failover = top.get("failover", |item| failover(item, nodes.len()))?;
         let faults = top.get("faults", |item| faults(item, failover.is_some()))?;
-        Ok(Cluster {
+        let cluster = Cluster {
+            rare: top.get("rare", texts)?.unwrap_or_default(),
             file: file.to_owned(),
             folder: folder.to_owned(),
             programs: texts(top.one_of("file", &["programs"])?)?,
@@ -79,8 +81,21 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
             nodes,
             client,
             failover,
-        })
+        };
+        top.get("rare", |list| list.list().into_iter().try_for_each(|item| check_rare(item, &cluster)))?;
+        Ok(cluster)
     })
+}
+
+/// Only the calls of a user's own client are unknown before it runs.
+fn check_rare(item: Item<'_>, cluster: &Cluster) -> Result<(), Flaw> {
+    let Some(client) = cluster.built_in_client() else { return Ok(()) };
+    let maintenance = cluster.nodes.iter().flat_map(|node| &node.maintenance);
+    let mut known: Vec<&str> =
+        cluster.leader.iter().chain(&cluster.cues).chain(maintenance).map(String::as_str).collect();
+    known.extend(client.calls().iter().copied().chain(cluster.failover.as_ref().map(|_| Kind::Failover.name())));
+    let name = item.text()?.trim();
+    if known.contains(&name) { Ok(()) } else { Err(item.unknown("call, cue or command", name, known)) }
 }
 
 fn text(item: Item<'_>) -> Result<String, Flaw> {
@@ -271,6 +286,7 @@ pub(crate) mod tests {
             ("count = 5", "duration = '1s'", 5, "move it to the top"),
             ("count = 5", "exits = [256]", 5, "from 0 to 255"),
             ("#top", r#"cues = ["a\nb"]"#, 3, "one line"),
+            ("#top", "rare = ['cass']", 3, "did you mean `cas`?"),
             ("count = 5", "maintenance = ['']", 5, "not empty"),
             ("count = 5", "ready = 70000", 5, "a port, or a command"),
             ("count = 5", "count = 2\ndata = 'db'", 6, "use $DATA"),

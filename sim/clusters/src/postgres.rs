@@ -43,6 +43,7 @@ wal_init_zero = off
 autovacuum = off
 max_logical_replication_workers = 0
 jit = off
+track_commit_timestamp = on
 log_error_verbosity = terse
 log_min_error_statement = panic";
 
@@ -130,6 +131,7 @@ fn overrides_of(
         failover: None,
         leader: None,
         cues: Vec::new(),
+        rare: Vec::new(),
         names: Names::Ordered,
         zero_tails: ZeroTails::On,
         duration_us: *DURATIONS_US.start(),

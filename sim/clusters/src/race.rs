@@ -46,17 +46,19 @@ pub(crate) fn examine(scenario: &Scenario, Run { report, statements, .. }: &mut 
         }
         let Run { report, statements: Statements { run, .. }, .. } = Run::once(&serial, None);
         let has_all = order.iter().all(|serial| run.statements().any(|it| it.origin.serial == *serial));
+        let is_judged = serial.cluster.file().is_none_or(|it| it.application().has_judged(finding, &report.account));
         match report.outcome {
             outcome if outcome.signature() == signature => Trial::BreaksRule(run),
             // So few transactions can all end in errors.
-            Verdict::Pass | Verdict::Vacuous(_) if has_all => Trial::KeepsRule(run),
+            Verdict::Pass | Verdict::Vacuous(_) if has_all && is_judged => Trial::KeepsRule(run),
             _ => Trial::Undecided,
         }
     };
     let has_faults = !scenario.faults.is_empty() || statements.run.statements().any(Statement::is_lost);
     let too_many =
         || "too many transactions are left to play their serial orders, so it is unknown whether this is a race".into();
-    finding.evidence.insert(0, test_for_race(&statements.run, has_faults, play).unwrap_or_else(too_many));
+    let conclusion = test_for_race(&statements.run, has_faults, play).unwrap_or_else(too_many);
+    finding.evidence.insert(0, conclusion);
 }
 
 /// Plays a trace of a scenario file that breaks a rule. Returns a script that repeats it on a plain PostgreSQL.

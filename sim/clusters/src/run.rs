@@ -17,15 +17,13 @@ use crate::race::{self, Statements};
 use crate::scenario::Scenario;
 use crate::site::Site;
 use crate::timeline::{Timeline, What, printable};
-use crate::{NAME, plan, verdict, worker, workers};
+use crate::{NAME, account, plan, verdict, worker, workers};
 
 /// How many runs may be filmed to find two that differ.
 const FILMED_RUNS: usize = 4;
 
-/// These are counted like faults, so that a sweep tells if a command of the file never succeeds, or a text is never printed.
-pub(crate) const MAINTENANCE: &str = "maintenance";
-pub(crate) const LEADER_LINE: &str = "line of `leader`";
-pub(crate) const CUE_LINE: &str = "line of `cues`";
+const BLIND: &str = "caveat: the server lacked PostgreSQL's functions that tell its commits. So a state between two commits that are \
+    under way together may have gone unchecked";
 
 pub(crate) struct Run {
     pub report: Report<Remarks>,
@@ -97,8 +95,11 @@ impl Run {
         let judgement = scenario.cluster.judge()?.check(text.as_bytes());
         let timeline = Timeline::of(scenario, &outcome, &history, judgement.as_ref().ok());
         let mut statements = judgement.as_ref().map(|it| statements_of(it, &timeline)).unwrap_or_default();
+        let account = judgement.as_ref().map(|it| account::of(scenario, &outcome, it, &timeline)).unwrap_or_default();
         let report = Report {
-            outcome: verdict::of(&scenario.cluster, &outcome, &judgement, &timeline, &mut statements),
+            outcome: verdict::of(&scenario.cluster, &outcome, &judgement, &account, &timeline, &mut statements),
+            account,
+            probes: judgement.iter().filter(|it| it.is_blind).map(|_| (BLIND.to_owned(), 1)).collect(),
             digest: format!("{:016x}", outcome.digest),
             counts: count(scenario, &outcome, &timeline, &statements),
             checks: judgement.as_ref().map(checks).unwrap_or_default(),
@@ -156,15 +157,10 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline, statements
     ];
     faults.extend(outcome.events.iter().filter_map(|event| match event.kind {
         EventKind::Aimed { cue: Some(_), .. } => Some(("fault on cue", 1)),
-        EventKind::MaintenanceExited { exit: Exit::Code(0), .. } => Some((MAINTENANCE, 1)),
+        EventKind::MaintenanceExited { exit: Exit::Code(0), .. } => Some(("maintenance", 1)),
         EventKind::MaintenanceExited { .. } => Some(("failed maintenance", 1)),
         _ => None,
     }));
-    let lines_with = |texts: &[String]| {
-        outcome.logs.iter().flatten().filter(|line| texts.iter().any(|text| line.text.contains(text))).count() as u64
-    };
-    faults.push((LEADER_LINE, lines_with(scenario.cluster.leader.as_slice())));
-    faults.push((CUE_LINE, lines_with(&scenario.cluster.cues)));
     if scenario.cluster.file_on_postgres().is_some() {
         faults.push((Kind::Reset.name(), statements.run.statements().filter(|it| it.is_lost()).count() as u64));
     }

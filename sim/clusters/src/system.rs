@@ -1,6 +1,7 @@
 //! Clusters of programs as a system of the core.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use engine_base::probe::Probe;
@@ -8,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
+use sim_core::verdict::Verdict;
 use sim_core::{Description, Note, Played, Purpose, System};
-use sim_supervisor::dependencies::Dependencies;
+use sim_supervisor::dependencies::{Dependencies, Opened};
 
 use crate::cluster::Cluster;
-use crate::run::{CUE_LINE, LEADER_LINE, MAINTENANCE, Remarks, Run};
+use crate::run::{Remarks, Run};
 use crate::scenario::Scenario;
 use crate::site::{Hashes, Site};
 use crate::timeline::What;
@@ -82,6 +84,17 @@ impl System for Programs {
         scenario.dependencies.differences(digest)
     }
 
+    fn opened_files(digest: &str) -> Vec<PathBuf> {
+        Opened::files_of_run(digest)
+    }
+
+    /// A broken rule of a scenario file does no harm to the database, so the other rules still mean what they did.
+    fn past(scenario: &Scenario, excused: &Verdict) -> Option<Scenario> {
+        let Verdict::Rule(finding) = excused else { return None };
+        let client = scenario.cluster.built_in_client()?.past(finding)?;
+        Some(Scenario { cluster: Arc::new(scenario.cluster.with_client(client)), ..scenario.clone() })
+    }
+
     fn describe(scenario: &Scenario) -> Description {
         Description { name: Self::NAME, rows: scenario.rows() }
     }
@@ -128,12 +141,7 @@ impl System for Programs {
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
-        let Some(cluster) = &overrides.cluster else { return Vec::new() };
-        let mut names: Vec<_> = cluster.faults.iter().map(|kind| kind.name()).collect();
-        names.extend(cluster.has_maintenance().then_some(MAINTENANCE));
-        names.extend(cluster.leader.is_some().then_some(LEADER_LINE));
-        names.extend((!cluster.cues.is_empty()).then_some(CUE_LINE));
-        names
+        overrides.cluster.iter().flat_map(|cluster| &cluster.faults).map(|kind| kind.name()).collect()
     }
 
     fn has_function(_: &str) -> bool {

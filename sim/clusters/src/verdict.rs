@@ -7,6 +7,7 @@
 
 use checkers::history::Outcome as Answer;
 use sim_clients::{Judgement, Symptom, Verdict as Judged};
+use sim_core::account::{self, Account};
 use sim_core::verdict::{Finding, Verdict};
 use sim_supervisor::cluster::{Ending, Exit, Outcome, Refusals};
 
@@ -30,10 +31,19 @@ pub(crate) fn of(
     cluster: &Cluster,
     outcome: &Outcome,
     judgement: &Result<Judgement, sim_clients::Error>,
+    account: &Account,
     timeline: &Timeline,
     statements: &mut Statements,
 ) -> Verdict {
     let mut verdict = of_ending(&outcome.ending, judgement, timeline);
+    if let Some(vacuity) = account.vacuity()
+        && is_explained_by(&verdict, vacuity.anomaly)
+    {
+        let checker = if workers::of(cluster).is_empty() { "vacuity" } else { "worker" };
+        let evidence = vacuity.evidence.iter().map(|line| printable(line)).collect();
+        verdict =
+            Verdict::Vacuous(Finding { evidence, ..finding(checker, vacuity.anomaly, &vacuity.message, timeline) });
+    }
     if matches!(verdict, Verdict::Pass | Verdict::Vacuous(_))
         && let Some(of_worker) = workers::judge(cluster, outcome, &statements.run, timeline)
     {
@@ -51,6 +61,17 @@ pub(crate) fn of(
                 Verdict::Vacuous(finding("faults", anomaly, &message, timeline))
             }),
         failure => with_refusals(failure, &outcome.refusals),
+    }
+}
+
+/// Whether the vacuity of the account says more than this verdict.
+fn is_explained_by(verdict: &Verdict, vacuity: &str) -> bool {
+    match verdict {
+        Verdict::Pass => true,
+        Verdict::Vacuous(found) => found.checker == "history",
+        // A final client cannot succeed with a call that the server does not know.
+        Verdict::Liveness(found) => found.anomaly == "no-answer" && vacuity == account::Vacuity::REJECTED_CALLS,
+        _ => false,
     }
 }
 

@@ -16,7 +16,7 @@ const MAX_DELAY_US: u64 = 50_000;
 
 /// `None` if the run has not failed, or has failed before its clients began.
 pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline, .. }: &Run, options: &Options) -> Option<Odds> {
-    let found = report.outcome.finding().filter(|_| odds::is_failure(&report.outcome))?;
+    let found = report.outcome.finding().filter(|_| report.outcome.is_broken())?;
     let work_us = timeline.work_us?;
     let skipped = timeline.count_until(work_us) - 1;
     let steps = timeline.entries.get(skipped..timeline.count_until(found.time_us)).filter(|it| !it.is_empty())?;

@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
-use checkers::history::Outcome as Answer;
-use scenarios::file::interleaving::{Ending, Interleaving, Reply, Statement, with_answer};
+use scenarios::file::interleaving::{Interleaving, Statement};
 use scenarios::file::{quoted, slug};
 use sim_clients::{Turn, port_of};
+use sim_core::account::{Account, Expectation, Item, ItemKind};
 use sim_core::verdict::{Finding, Verdict};
 use sim_supervisor::cluster::{self as supervised, EventKind, Exit, Lifetime, Line, Outcome};
 
 use crate::cluster::{Cluster, shell};
 use crate::postgres;
-use crate::timeline::{Timeline, What, printable};
+use crate::timeline::{Timeline, printable};
 use crate::verdict::finding;
 
 /// The relay comes before the workers among the clients of a plan.
@@ -60,7 +60,8 @@ pub(crate) fn judge(
     timeline: &Timeline,
 ) -> Option<(Verdict, Vec<u64>)> {
     let workers = of(cluster);
-    let of_exits = outcome.events.iter().find_map(|event| {
+    let application = cluster.file()?.application();
+    outcome.events.iter().find_map(|event| {
         let EventKind::ClientExited { client, exit } = event.kind else { return None };
         let (turn, command) = workers.get(client.checked_sub(FIRST)?)?;
         let statements: Vec<&Statement> = run.statements().filter(|it| it.origin.serial == turn.call.serial).collect();
@@ -80,25 +81,40 @@ pub(crate) fn judge(
         } else if statements.is_empty() {
             let what = format!("{exit} without sending a statement: it must connect to $DATABASE_URL, without TLS");
             Some((Verdict::Vacuous(found("no-connection", what)), Vec::new()))
-        } else if exit == Exit::Code(0) || turn.cut.is_some() && has_given_up(&statements) {
+        } else if exit == Exit::Code(0)
+            || turn.cut.is_some() && has_given_up(&statements)
+            || application.is_excused("worker", &slug(&turn.call.name))
+        {
             None
         } else {
             let last = statements.iter().max_by_key(|it| it.sent_ns).map(|it| &it.origin);
             let shown = run.blame(|transaction| Some(&transaction.origin) == last);
             Some((Verdict::Rule(found(&slug(&turn.call.name), exit.to_string())), shown))
         }
-    });
-    of_exits.or_else(|| {
-        let error = wrong_statement(run).filter(|_| !workers.is_empty())?;
-        let message = "a statement of a worker is wrong, and no worker has committed a write";
-        let has_write = timeline
-            .entries
-            .iter()
-            .any(|it| matches!(it.what, What::Operation { writes: true, answer: Answer::Ok, .. }));
-        let found =
-            Finding { evidence: vec![printable(&error)], ..finding("worker", "failed-statements", message, timeline) };
-        (!has_write).then_some((Verdict::Vacuous(found), Vec::new()))
     })
+}
+
+/// Adds each worker to the account of a run.
+pub(crate) fn count(account: &mut Account, cluster: &Cluster, outcome: &Outcome, run: &Interleaving) {
+    for worker in cluster.file().iter().flat_map(|file| file.workers()) {
+        let count = account.count(Item::new(ItemKind::Worker, &worker.name));
+        count.expected = if worker.is_rare { Expectation::Rare } else { Expectation::Success };
+    }
+    let workers = of(cluster);
+    for event in &outcome.events {
+        let EventKind::ClientExited { client, exit } = event.kind else { continue };
+        let Some((turn, _)) = client.checked_sub(FIRST).and_then(|place| workers.get(place)) else { continue };
+        let statements: Vec<&Statement> = run.statements().filter(|it| it.origin.serial == turn.call.serial).collect();
+        let count = account.count(Item::new(ItemKind::Worker, &turn.call.name));
+        if exit != Exit::Code(0) {
+            count.stop(&format!("it {exit}"));
+        } else if statements.iter().any(|it| it.is_done() && !is_housekeeping(it)) {
+            count.succeed(1);
+        } else {
+            let last = statements.iter().rev().find_map(|it| it.reply.as_ref().filter(|_| !it.is_done()));
+            count.stop(last.map_or("it has sent no statement that does work", |reply| &reply.text));
+        }
+    }
 }
 
 /// Whether a worker has done nothing more after it has lost a connection. It may exit with an error then, and the invariants still
@@ -112,11 +128,4 @@ fn has_given_up(statements: &[&Statement]) -> bool {
 fn is_housekeeping(statement: &Statement) -> bool {
     let first_word = statement.sql.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
     first_word.is_none_or(|word| ["set", "begin", "rollback"].iter().any(|it| word.eq_ignore_ascii_case(it)))
-}
-
-/// The first statement with an error of the class of syntax errors and unknown names, which other data would not cure.
-fn wrong_statement(run: &Interleaving) -> Option<String> {
-    let is_wrong = |reply: &Reply| matches!(&reply.ending, Ending::Error { sqlstate } if sqlstate.starts_with("42"));
-    let statement = run.statements().find(|it| it.reply.as_ref().is_some_and(is_wrong))?;
-    Some(with_answer(&statement.sql, statement.reply.as_ref()))
 }

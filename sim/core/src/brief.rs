@@ -10,6 +10,14 @@ pub(crate) enum Detail {
     Full,
 }
 
+/// The label of the [gaps](crate::account::Account::gaps) of a pass.
+pub(crate) const UNTESTED: &str = "untested";
+
+/// What the line of a pass with so many gaps ends with, like ` untested=2`.
+pub(crate) fn qualifier(gaps: usize) -> String {
+    if gaps == 0 { String::new() } else { format!(" {UNTESTED}={gaps}") }
+}
+
 /// How many rows of a scenario's description are shown. Systems list the most important ones first.
 const DRAWN_ROWS: usize = 4;
 
@@ -62,6 +70,9 @@ impl Detail {
         let checks: Vec<String> = run.checks.iter().map(|(name, count)| format!("{name} {}", number(*count))).collect();
         if !checks.is_empty() {
             self.row(&mut text, "checked", &checks.join(", "), 2);
+        }
+        if let gaps @ [_, ..] = &run.gaps()[..] {
+            self.row(&mut text, UNTESTED, &gaps.join("; "), 3);
         }
         for line in caveats::lines(&run.probes).filter(|_| run.outcome.is_pass()) {
             self.row(&mut text, caveats::LABEL, &line, 3);

@@ -116,7 +116,10 @@ fn difference<R>(first: &Report, second: &Report<R>) -> Option<String> {
         return Some(format!("the same scenario has digest {a} after {m} events, and then {b} after {n}"));
     }
     // The digest covers only events, not what was counted and judged. CPU time differs in any case.
-    let same = first.outcome == second.outcome && first.counts == second.counts && first.checks == second.checks;
+    let same = first.outcome == second.outcome
+        && first.counts == second.counts
+        && first.checks == second.checks
+        && first.account == second.account;
     (!same).then(|| "the same events were counted or judged differently".to_string())
 }
 

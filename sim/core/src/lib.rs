@@ -9,6 +9,7 @@
 //! | [`machine`] | draws, injects and shrinks the faults of one process on one disk |
 //! | [`isolation`] | gives each run a thread, and catches its panics |
 //! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
+//! | [`account`] | counts how often each thing that a user has written was exercised |
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | `state`, `worker` | let sweeps go on every night: remember seeds and failures, and outlive universes that hang or abort |
@@ -23,6 +24,9 @@
 //! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
 //! data without a type parameter.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic at a closed pipe: use `commands::output`")]
+
+pub mod account;
 #[doc(hidden)]
 pub mod branch;
 mod brief;

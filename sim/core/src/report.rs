@@ -5,6 +5,7 @@ use std::fmt::{Debug, Write as _};
 
 use serde::{Deserialize, Serialize};
 
+use crate::account::Account;
 use crate::hardware::disk;
 use crate::pace::Pace;
 use crate::story::{LEGEND, Moment, lanes};
@@ -32,6 +33,9 @@ pub struct Report<R = ()> {
     pub remarks: R,
     /// The checkers, each with the number of its comparisons.
     pub checks: Vec<(String, u64)>,
+    /// How often each thing that the user has written was exercised.
+    #[serde(skip_serializing_if = "Account::is_empty")]
+    pub account: Account,
     /// The number of nodes, or 0 if the system is no cluster. Then there is no pace and no story either.
     pub nodes: u8,
     pub story: Vec<Moment>,
@@ -179,6 +183,7 @@ impl<R: Undone> Report<R> {
             pace: Pace::default(),
             remarks: R::default(),
             checks: Vec::new(),
+            account: Account::default(),
             nodes: 0,
             story: Vec::new(),
             probes: BTreeMap::new(),
@@ -194,6 +199,11 @@ impl<R: Undone> Report<R> {
 }
 
 impl<R> Report<R> {
+    /// What qualifies a pass. A failure ends its run early, so its gaps mean nothing.
+    pub fn gaps(&self) -> Vec<String> {
+        if self.outcome.is_pass() { self.account.gaps() } else { Vec::new() }
+    }
+
     /// The part that is the same for all systems.
     pub fn without_remarks(self) -> Report {
         self.with_remarks(())
@@ -201,9 +211,37 @@ impl<R> Report<R> {
 
     pub(crate) fn with_remarks<T>(self, remarks: T) -> Report<T> {
         let Self {
-            seed, scenario, outcome, digest, counts, pace, checks, nodes, story, probes, states, cpu_us, ..
+            seed,
+            scenario,
+            outcome,
+            digest,
+            counts,
+            pace,
+            checks,
+            account,
+            nodes,
+            story,
+            probes,
+            states,
+            cpu_us,
+            ..
         } = self;
-        Report { seed, scenario, outcome, digest, counts, pace, remarks, checks, nodes, story, probes, states, cpu_us }
+        Report {
+            seed,
+            scenario,
+            outcome,
+            digest,
+            counts,
+            pace,
+            remarks,
+            checks,
+            account,
+            nodes,
+            story,
+            probes,
+            states,
+            cpu_us,
+        }
     }
 }
 
@@ -217,6 +255,11 @@ impl Report {
         let checks: Vec<(String, String)> =
             self.checks.iter().map(|(name, n)| (name.clone(), format!("{} comparisons", number(*n)))).collect();
         rows(&mut text, "checked", checks.iter().map(|(label, value)| (label.as_str(), value.as_str())));
+        for (title, lines) in [("account", self.account.lines()), ("untested", self.gaps())] {
+            for (place, line) in lines.iter().enumerate() {
+                row(&mut text, &format!("  {:<9} ", if place == 0 { title } else { "" }), line);
+            }
+        }
         rows(&mut text, "not done", undone.iter().map(|(label, value)| (*label, value.as_str())));
         for line in crate::caveats::lines(&self.probes).filter(|_| self.outcome.is_pass()) {
             row(&mut text, &format!("{}: ", crate::caveats::LABEL), &line);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
+use std::path::PathBuf;
 
 use engine_base::probe::Probe;
 use serde::Serialize;
@@ -10,6 +11,7 @@ use serde::de::DeserializeOwned;
 use crate::branch::Branch;
 use crate::report::{Report, Undone};
 use crate::shrink::{Shrinker, Size};
+use crate::verdict::Verdict;
 
 /// Something that is tested by simulation, such as a storage engine or a cluster. The implementing type is only a
 /// name, like `struct Store;`.
@@ -72,6 +74,18 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
     #[doc(hidden)]
     fn differences(_scenario: &Self::Scenario, _digest: &str) -> Vec<String> {
         Vec::new()
+    }
+
+    /// For a system of real programs: the files of this machine that the run with this digest has opened.
+    #[doc(hidden)]
+    fn opened_files(_digest: &str) -> Vec<PathBuf> {
+        Vec::new()
+    }
+
+    /// Returns a scenario whose run goes on past an excused finding, and judges all other rules. `None` if that would not be sound,
+    /// as after wrong data or a panic.
+    fn past(_scenario: &Self::Scenario, _excused: &Verdict) -> Option<Self::Scenario> {
+        None
     }
 
     fn describe(scenario: &Self::Scenario) -> Description;

@@ -10,7 +10,9 @@ use commands::files;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::account::Item;
 use crate::neighbours::NeighbourCounts;
+use crate::report::Report;
 use crate::saved::{self, Saved};
 use crate::verdict::Verdict;
 use crate::{System, digest, program};
@@ -30,6 +32,9 @@ pub struct Trace<S: System> {
     /// What the digest covers. Digests of different versions cannot be compared.
     #[schemars(default = "digest::first_version")]
     pub digest_version: u32,
+    /// What the failing run has exercised of the things that its user has written. A repair must still exercise them.
+    #[schemars(default)]
+    pub needs: Vec<Item>,
     /// Everything that the run depends on.
     pub scenario: S::Scenario,
 }
@@ -62,6 +67,8 @@ struct Stored<Scenario> {
     digest_version: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     neighbours: Option<NeighbourCounts>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    needs: Vec<Item>,
     scenario: Scenario,
 }
 
@@ -146,8 +153,15 @@ impl<S: System> Trace<S> {
             outcome,
             digest,
             digest_version: digest::VERSION,
+            needs: Vec::new(),
             scenario,
         }
+    }
+
+    /// The same, with what a repair of its failure [needs](crate::account::Account::needs).
+    pub fn of_run<R>(scenario: S::Scenario, report: &Report<R>) -> Self {
+        let needs = if report.outcome.is_broken() { report.account.needs() } else { Vec::new() };
+        Self { needs, ..Self::new(scenario, report.digest.clone(), report.outcome.clone()) }
     }
 
     /// Reads a trace and checks its scenario.
@@ -179,9 +193,9 @@ impl<S: System> Trace<S> {
             // `from_value` would compile the readers of all workloads and faults a second time.
             serde_json::from_slice(value.to_string().as_bytes()).map_err(|error| malformed(without_position(&error)))?
         };
-        let Stored { format, revision, outcome, digest, digest_version, scenario, .. } = stored;
+        let Stored { format, revision, outcome, digest, digest_version, needs, scenario, .. } = stored;
         S::validate(&scenario).map_err(|reason| Error::Invalid { path: path.into(), reason })?;
-        Ok(Self { format, revision, outcome, digest, digest_version, scenario })
+        Ok(Self { format, revision, outcome, digest, digest_version, needs, scenario })
     }
 
     /// Writes the trace, and creates missing directories. The file appears complete or not at all.
@@ -207,6 +221,7 @@ impl<S: System> Trace<S> {
             digest: self.digest.clone(),
             digest_version: self.digest_version,
             neighbours,
+            needs: self.needs.clone(),
             scenario: &self.scenario,
         }
     }

@@ -1,6 +1,6 @@
 //! A scenario without the types of its system, so that one sweep can play the universes of several systems.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use commands::files;
 use serde::Serialize;
@@ -53,13 +53,23 @@ impl Universe {
     }
 
     /// The content of the file that [`Universe::save`] writes.
-    pub(crate) fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8> {
-        self.0.trace(digest, outcome)
+    pub(crate) fn trace(&self, report: &Report) -> Vec<u8> {
+        self.0.trace(report)
     }
 
-    /// Saves the trace of a run that has ended with this digest and this verdict.
-    pub(crate) fn save(&self, digest: String, outcome: Verdict, path: &Path) -> Result<(), files::Error> {
-        files::write(path, &self.0.trace(digest, outcome))
+    /// Saves the trace of a run that has ended with this report.
+    pub(crate) fn save(&self, report: &Report, path: &Path) -> Result<(), files::Error> {
+        files::write(path, &self.0.trace(report))
+    }
+
+    /// See [`System::past`].
+    pub(crate) fn past(&self, excused: &Verdict) -> Option<Self> {
+        self.0.past(excused)
+    }
+
+    /// See [`System::opened_files`].
+    pub(crate) fn opened_files(&self, digest: &str) -> Vec<PathBuf> {
+        self.0.opened_files(digest)
     }
 }
 
@@ -95,7 +105,11 @@ trait Erased {
 
     fn describe(&self) -> Description;
 
-    fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8>;
+    fn trace(&self, report: &Report) -> Vec<u8>;
+
+    fn past(&self, excused: &Verdict) -> Option<Universe>;
+
+    fn opened_files(&self, digest: &str) -> Vec<PathBuf>;
 }
 
 struct Typed<S: System>(S::Scenario);
@@ -138,7 +152,15 @@ impl<S: System> Erased for Typed<S> {
         S::describe(&self.0)
     }
 
-    fn trace(&self, digest: String, outcome: Verdict) -> Vec<u8> {
-        Trace::<S>::new(self.0.clone(), digest, outcome).json()
+    fn trace(&self, report: &Report) -> Vec<u8> {
+        Trace::<S>::of_run(self.0.clone(), report).json()
+    }
+
+    fn past(&self, excused: &Verdict) -> Option<Universe> {
+        S::past(&self.0, excused).map(Universe::of::<S>)
+    }
+
+    fn opened_files(&self, digest: &str) -> Vec<PathBuf> {
+        S::opened_files(digest)
     }
 }

@@ -27,6 +27,30 @@ pub enum Verdict {
     Rule(Finding),
 }
 
+/// What a run, or a set of runs, says about the code under test. No command may count the third as one of the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Conclusion {
+    #[serde(rename = "pass")]
+    Held,
+    #[serde(rename = "fail")]
+    Broken,
+    /// It was vacuous, or a checker gave up.
+    #[serde(rename = "cannot-tell")]
+    NotTested,
+}
+
+/// The exit code of a run or a sweep that has tested too little.
+pub const VACUOUS: u8 = 5;
+
+/// The exit code of many runs. `has_gaps` says that something was not tested, whatever their verdicts are.
+///
+/// It is the code on which all that have not passed agree. Otherwise it is 1, but only if something is broken.
+pub fn exit_code_of<'a>(verdicts: impl Iterator<Item = &'a Verdict> + Clone, has_gaps: bool) -> u8 {
+    let codes = verdicts.clone().map(Verdict::exit_code).filter(|code| *code > 0).chain(has_gaps.then_some(VACUOUS));
+    let (least, greatest) = (codes.clone().min(), codes.max());
+    if least != greatest && verdicts.into_iter().any(Verdict::is_broken) { 1 } else { least.unwrap_or(0) }
+}
+
 /// What was found, and where.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -76,6 +100,20 @@ impl Verdict {
         matches!(self, Self::Pass)
     }
 
+    pub fn conclusion(&self) -> Conclusion {
+        match self {
+            Self::Pass => Conclusion::Held,
+            Self::Vacuous(_) | Self::GaveUp(_) => Conclusion::NotTested,
+            Self::Safety(_) | Self::Liveness(_) | Self::Determinism(_) | Self::Panic(_) | Self::Rule(_) => {
+                Conclusion::Broken
+            }
+        }
+    }
+
+    pub fn is_broken(&self) -> bool {
+        self.conclusion() == Conclusion::Broken
+    }
+
     /// The exit code of the process. 2 is missing here, because it means wrong usage.
     pub fn exit_code(&self) -> u8 {
         match self {
@@ -83,7 +121,7 @@ impl Verdict {
             Self::Safety(_) | Self::Rule(_) => 1,
             Self::Liveness(_) => 3,
             Self::Determinism(_) => 4,
-            Self::Vacuous(_) => 5,
+            Self::Vacuous(_) => VACUOUS,
             Self::GaveUp(_) => 6,
             Self::Panic(_) => 7,
         }
@@ -193,5 +231,6 @@ mod tests {
         ];
         let codes: Vec<u8> = all.iter().map(Verdict::exit_code).collect();
         assert_eq!(codes, [0, 1, 3, 4, 5, 6, 7]);
+        assert_eq!([0..1, 2..3, 3..5, 4..6, 5..6].map(|some| exit_code_of(all[some].iter(), false)), [0, 3, 1, 5, 6]);
     }
 }

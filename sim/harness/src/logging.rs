@@ -37,6 +37,8 @@ pub fn init(verbose: u8) -> anyhow::Result<()> {
         .with_timer(VirtualTime)
         .with_ansi(std::io::stderr().is_terminal())
         .with_writer(std::io::stderr)
+        // Its report of a closed pipe would panic within the universe.
+        .log_internal_errors(false)
         .init();
     Ok(())
 }

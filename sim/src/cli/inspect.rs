@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use sim_core::command::{Choices, print, print_json, refuse_same, seeds};
+use sim_core::command::{Choices, print, print_json, refuse_same, say, seeds};
 use sim_core::saved::Saved;
 
 use crate::{inspect, systems};
@@ -56,12 +56,12 @@ impl Inspect {
             #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
             Self::Diff { left, right } if sim_supervisor::is_film(&left) || sim_supervisor::is_film(&right) => {
                 let (text, same) = sim_supervisor::diff(&left, &right)?;
-                print(&text)?;
+                say(&text);
                 Ok(if same { 0 } else { DIFFERENT })
             }
             Self::Diff { left, right } => {
                 let (text, same) = inspect::diff(&left, &right)?;
-                print(&text)?;
+                say(&text);
                 Ok(if same { 0 } else { DIFFERENT })
             }
             Self::Probes { seeds, choices, json } => {

@@ -12,13 +12,14 @@ use commands::{Progress, files};
 use scenarios::file::{self, IsolationLevel, ScenarioFile, export};
 use scenarios::{Overrides, Workload};
 use serde::Serialize;
-use sim_core::command::{print, print_json, refuse_same, seeds};
+use sim_core::command::{print, refuse_same, say, say_json, seeds};
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 use sim_core::{System, caveats, program};
 
 use sim_core::host::{cores, interrupt};
-use sim_core::sweep::{Failure, Options, Shard, sweep};
+use sim_core::sweep::{Failure, Options, Shard, Summary, sweep};
+use sim_core::verdict::{Conclusion, exit_code_of};
 
 use crate::explain::recording::Recording;
 use crate::run::report::{number, row};
@@ -83,11 +84,12 @@ struct Level {
     played: u64,
     /// Whether universes were played, and all of them have passed.
     holds: bool,
+    conclusion: Conclusion,
     failures: Vec<Failure>,
     /// Why the sweep is vacuous, although its universes have passed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     problems: Vec<String>,
-    /// What limits the meaning of a pass.
+    /// What limits the meaning of a pass: the gaps of its account, and its caveats.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     caveats: Vec<String>,
 }
@@ -147,15 +149,16 @@ impl Levels {
             progress: false,
         };
         match self.on {
-            Database::Orrery => Level::of(isolation, &options),
+            Database::Orrery => Level::of(file, isolation, &options),
             #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-            Database::Postgres => Level::of(isolation, &sim_clusters::on_postgres(file, isolation, options)?),
+            Database::Postgres => Level::of(file, isolation, &sim_clusters::on_postgres(file, isolation, options)?),
             #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
             Database::Postgres => bail!("--on postgres needs Linux on x86-64"),
         }
     }
 
-    /// The exit code is 0 if the rules hold at some level, and 1 if they hold at none. Any other failure gives its own.
+    /// The exit code is 0 if the rules hold at some level, and 1 if they are broken at all. Any other failure gives its own, and a
+    /// level that was not tested makes the result vacuous.
     fn run(self) -> anyhow::Result<u8> {
         let file = match self.on {
             Database::Orrery => sim_clients::read_scenario(&self.path)?,
@@ -169,53 +172,59 @@ impl Levels {
             levels.push(self.level(&file, isolation)?);
             progress.advance(1);
             if !self.json {
-                progress.aside(|| print(&levels[levels.len() - 1].text()))?;
+                progress.aside(|| say(&levels[levels.len() - 1].text()));
             }
         }
         drop(progress);
         let held: Vec<String> =
             levels.iter().filter(|level| level.holds).map(|level| level.isolation.to_string()).collect();
         if self.json {
-            print_json(&levels)?;
+            say_json(&levels);
         } else if !file.has_rules() {
-            print("\nthis file has no rule, so nothing was checked but the database: add an [[invariant]]\n")?;
+            say("\nthis file has no rule, so nothing was checked but the database: add an [[invariant]]\n");
         } else if held.is_empty() {
-            print("\nno level has passed all its universes\n")?;
+            say("\nno level has passed all its universes\n");
         } else {
-            print(&format!("\nthe rules held under: {}\n", held.join(", ")))?;
+            say(&format!("\nthe rules held under: {}\n", held.join(", ")));
         }
-        let others =
-            levels.iter().flat_map(|level| &level.failures).filter(|it| !matches!(it.outcome, Verdict::Rule(_)));
-        let vacuous = levels.iter().any(|level| !level.problems.is_empty()).then_some(VACUOUS);
-        Ok(others.map(|failure| failure.outcome.exit_code()).chain(vacuous).min().unwrap_or(held.is_empty().into()))
+        let outcomes = levels.iter().flat_map(|level| &level.failures).map(|failure| &failure.outcome);
+        let has_gaps = levels.iter().any(|level| !level.problems.is_empty());
+        Ok(match exit_code_of(outcomes.filter(|outcome| !matches!(outcome, Verdict::Rule(_))), has_gaps) {
+            0 => held.is_empty().into(),
+            code => code,
+        })
     }
 }
 
-/// The exit code of a run that has tested nothing.
-const VACUOUS: u8 = 5;
-
 impl Level {
-    fn of<S: System>(isolation: IsolationLevel, options: &Options<S>) -> anyhow::Result<Self> {
+    fn of<S: System>(file: &ScenarioFile, isolation: IsolationLevel, options: &Options<S>) -> anyhow::Result<Self> {
         let summary = sweep(options)?;
-        let problems = if summary.played > 0 { summary.problems(true) } else { Vec::new() };
-        let (played, failures) = (summary.played, summary.failures);
-        let holds = played > 0 && failures.is_empty() && problems.is_empty();
-        let caveats = caveats::lines(&summary.probes).filter(|_| holds).collect();
-        Ok(Self { isolation, played, holds, failures, problems, caveats })
+        let mut problems = summary.problems(true);
+        problems.extend((!file.has_rules()).then(|| "vacuous: there is no rule".to_owned()));
+        let Summary { played, failures, account, probes, .. } = summary;
+        let conclusion = match failures.iter().any(|failure| failure.outcome.is_broken()) {
+            true => Conclusion::Broken,
+            false if failures.is_empty() && problems.is_empty() => Conclusion::Held,
+            false => Conclusion::NotTested,
+        };
+        let holds = conclusion == Conclusion::Held;
+        let caveats = account.tolerated().into_iter().chain(caveats::lines(&probes)).filter(|_| holds).collect();
+        Ok(Self { isolation, played, holds, conclusion, failures, problems, caveats })
     }
 
     fn text(&self) -> String {
-        let (Self { isolation, holds, failures, .. }, played) = (self, number(self.played));
-        let vacuous = failures.iter().filter(|it| matches!(it.outcome, Verdict::Vacuous(_))).count();
-        let mut text = match failures.len() - vacuous {
-            0 if vacuous > 0 => {
-                format!("{isolation:<16}breaks no rule, but {vacuous} of {played} universes test too little\n")
+        let (Self { isolation, failures, .. }, played) = (self, number(self.played));
+        let broken = failures.iter().filter(|failure| failure.outcome.is_broken()).count();
+        let result = match self.conclusion {
+            Conclusion::Held => format!("holds in all {played} universes"),
+            Conclusion::Broken => format!("fails in {broken} of {played} universes"),
+            Conclusion::NotTested if failures.is_empty() => self.problems.join("; "),
+            Conclusion::NotTested => {
+                format!("was not tested: {} of {played} universes test too little", failures.len())
             }
-            0 if !self.problems.is_empty() => format!("{isolation:<16}{}\n", self.problems.join("; ")),
-            0 if *holds => format!("{isolation:<16}holds in all {played} universes\n"),
-            0 => format!("{isolation:<16}was not played\n"),
-            count => format!("{isolation:<16}fails in {count} of {played} universes\n"),
         };
+        let mut text = String::new();
+        row(&mut text, &format!("{isolation:<16}"), &result);
         for caveat in &self.caveats {
             row(&mut text, &" ".repeat(16), &format!("but {caveat}"));
         }
@@ -223,7 +232,8 @@ impl Level {
         for Failure { outcome, trace, .. } in failures.iter().filter(|it| signatures.insert(it.outcome.signature())) {
             let message = outcome.finding().map_or("", |finding| &finding.message);
             row(&mut text, &" ".repeat(16), &format!("{}: {message}", outcome.class()));
-            let _ = writeln!(text, "{:16}make it small: {} shrink {}", "", program::command(), trace.display());
+            let advice = if outcome.is_broken() { ["make it small", "shrink"] } else { ["see why", "replay"] };
+            let _ = writeln!(text, "{:16}{}: {} {} {}", "", advice[0], program::command(), advice[1], trace.display());
         }
         text
     }

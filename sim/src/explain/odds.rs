@@ -1,6 +1,5 @@
 //! The [odds](sim_core::odds) of a failure of the cluster, whose steps are those of the simulator.
 
-use sim_core::odds::is_failure;
 pub(crate) use sim_core::odds::{MOMENTS, Options};
 pub use sim_core::odds::{Odds, Point, Turn};
 
@@ -12,7 +11,7 @@ use crate::run::film::What;
 /// `None` if the run has not failed.
 pub(crate) fn estimate(recording: &Recording, options: &Options) -> Option<Odds> {
     let last =
-        recording.footage.steps[recording.place_of_failure().filter(|_| is_failure(&recording.report.outcome))?];
+        recording.footage.steps[recording.place_of_failure().filter(|_| recording.report.outcome.is_broken())?];
     let play = |steps, seed| branch(&recording.scenario, steps, seed).outcome;
     Some(sim_core::odds::estimate(last, &play, &|from, to| describe(recording, from, to), options))
 }

@@ -1,5 +1,6 @@
 //! Explains the run of any system by its [story](sim_core::Played::story): as a film, and as a page.
 
+use sim_core::command::Caption;
 use sim_core::report::Report;
 use sim_core::{Note, System, suspects};
 use sim_harness::story::Run;
@@ -19,12 +20,12 @@ pub(crate) fn events(story: &[Note]) -> Vec<Event> {
     story.iter().map(event).collect()
 }
 
-pub(crate) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
+pub(crate) fn page<S: System>(scenario: &S::Scenario, caption: &Caption) -> (String, Verdict) {
     let run = Run::of::<S>(scenario);
-    render(&run, suspects::lines::<S>(scenario, &run.report.outcome), replay)
+    render(&run, suspects::lines::<S>(scenario, &run.report.outcome), caption)
 }
 
-fn render(run: &Run, suspects: Vec<String>, replay: &str) -> (String, Verdict) {
+fn render(run: &Run, suspects: Vec<String>, caption: &Caption) -> (String, Verdict) {
     let Report { seed, outcome, counts, .. } = &run.report;
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let sentence =
@@ -35,7 +36,8 @@ fn render(run: &Run, suspects: Vec<String>, replay: &str) -> (String, Verdict) {
         title: format!("universe {seed}: {}", outcome.signature()),
         seed: *seed,
         revision: REVISION.to_string(),
-        replay: replay.to_string(),
+        replay: caption.replay.clone(),
+        change: caption.change(outcome),
         verdict_line: outcome.line(*seed),
         passed: outcome.is_pass(),
         class: outcome.class().to_string(),

@@ -6,6 +6,7 @@ use checkers::history::Outcome;
 use commands::Progress;
 use scenarios::file::interleaving_of;
 use scenarios::{Scenario, Told};
+use sim_core::command::Caption;
 use sim_core::host::cores;
 use sim_core::report::Undone as _;
 use sim_core::suspects;
@@ -31,7 +32,7 @@ const ODDS_EVENTS: u64 = 3_000_000;
 const SEARCH: Duration = Duration::from_secs(10);
 
 /// Plays a scenario of the cluster and returns its page.
-pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
+pub fn page(scenario: &Scenario, caption: &Caption) -> (String, Verdict) {
     let recording = Recording::of(scenario.clone());
     let account = recording.account();
     let passing = account.finding.as_ref().and_then(|_| nearest(scenario)).map(|Near { what, scenario, without }| {
@@ -40,7 +41,7 @@ pub fn page(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         let told = same_names(&account.told, footage.record.told(), without);
         compare(what, &account, &Account::new(&footage.film, told, None))
     });
-    let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, replay) };
+    let mut page = html::Report { passing, odds: odds_of(&recording), ..data(&recording, account, caption) };
     page.evidence.extend(suspects::lines::<Cluster>(scenario, &recording.report.outcome));
     let side_by_side = match &recording.report.outcome {
         Verdict::Rule(finding) => interleaving_of(scenario, &recording.footage.record, &recording.footage.log)
@@ -59,7 +60,11 @@ fn odds_of(recording: &Recording) -> Option<Odds> {
 }
 
 /// What the page shows of the run itself, without playing any other.
-pub(crate) fn data(Recording { scenario, report, .. }: &Recording, account: Account, replay: &str) -> html::Report {
+pub(crate) fn data(
+    Recording { scenario, report, .. }: &Recording,
+    account: Account,
+    caption: &Caption,
+) -> html::Report {
     let found = account.finding.clone().unwrap_or_else(Finding::nothing);
     let mut drawn = scenario.summary();
     let remarks = report.remarks.lines(&report.counts).into_iter();
@@ -71,7 +76,9 @@ pub(crate) fn data(Recording { scenario, report, .. }: &Recording, account: Acco
         title: format!("universe {}: {}", scenario.seed, report.outcome.signature()),
         seed: scenario.seed,
         revision: REVISION.to_string(),
-        replay: replay.to_string(),
+        replay: caption.replay.clone(),
+        change: caption.change(&report.outcome),
+        gaps: report.gaps(),
         verdict_line: report.outcome.line(scenario.seed),
         passed: account.finding.is_none(),
         class: report.outcome.class().to_string(),

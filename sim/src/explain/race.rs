@@ -25,15 +25,19 @@ pub(crate) fn examine(scenario: &Scenario, report: &mut Report, footage: &Footag
         }
         let (report, footage) = watch(&serial, Watch::default());
         let run = interleaving_of(&serial, &footage.record, &[]);
+        let is_judged = serial.application().is_none_or(|it| it.has_judged(finding, &report.account));
         match report.outcome {
             outcome if outcome.signature() == signature => Trial::BreaksRule(run),
             // So few transactions can all end in errors.
-            Verdict::Pass | Verdict::Vacuous(_) if report.counts.operations_not_run == 0 => Trial::KeepsRule(run),
+            Verdict::Pass | Verdict::Vacuous(_) if is_judged && report.counts.operations_not_run == 0 => {
+                Trial::KeepsRule(run)
+            }
             _ => Trial::Undecided,
         }
     };
     let run = interleaving_of(scenario, &footage.record, &[]);
     let has_faults =
         report.counts.faults.keys().any(|name| name != DELAYED) || run.statements().any(Statement::is_lost);
-    finding.evidence.splice(..0, test_for_race(&run, has_faults, play));
+    let conclusion = test_for_race(&run, has_faults, play);
+    finding.evidence.splice(..0, conclusion);
 }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use commands::files;
 use serde::{Deserialize, Serialize};
-use sim_core::command::{print, print_json};
+use sim_core::command::{say, say_json};
 use sim_core::saved::Saved;
 use stateright::{Checker as _, HasDiscoveries, Model as _};
 
@@ -64,17 +64,21 @@ struct Checked {
 pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let models = select(arguments)?;
     interrupt::listen()?;
-    let tell = |text: String| if arguments.json { Ok(()) } else { print(&(text + "\n")) };
-    tell(format!("rules: {}\n", rules::ALL.join(", ")))?;
-    tell(format!("{:<20} nodes    states depth seconds states/s  result", "model"))?;
+    let tell = |text: String| {
+        if !arguments.json {
+            say(&(text + "\n"));
+        }
+    };
+    tell(format!("rules: {}\n", rules::ALL.join(", ")));
+    tell(format!("{:<20} nodes    states depth seconds states/s  result", "model"));
     let mut all = Vec::new();
     for model in models {
         let checked = check(model, arguments)?;
         let Checked { model: Bounds { name, nodes, .. }, states, depth, seconds, result, steps, trace, .. } = &checked;
         let (rate, verb) = (*states as f64 / seconds, if trace.is_some() { "FAIL " } else { "" });
-        tell(format!("{name:<20} {nodes:>5} {states:>9} {depth:>5} {seconds:>7.1} {rate:>8.0}  {verb}{result}"))?;
+        tell(format!("{name:<20} {nodes:>5} {states:>9} {depth:>5} {seconds:>7.1} {rate:>8.0}  {verb}{result}"));
         if let Some(trace) = trace {
-            tell(format!("{}\nreplay: {} replay {}", steps.join("\n"), sim_core::program::command(), trace.display()))?;
+            tell(format!("{}\nreplay: {} replay {}", steps.join("\n"), sim_core::program::command(), trace.display()));
         }
         let was_interrupted = checked.result == INTERRUPTED;
         all.push(checked);
@@ -83,7 +87,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         }
     }
     if arguments.json {
-        print_json(&serde_json::json!({ "rules": rules::ALL, "models": all }))?;
+        say_json(&serde_json::json!({ "rules": rules::ALL, "models": all }));
     }
     Ok(all.iter().map(|checked| checked.exit_code).filter(|&code| code > 0).min().unwrap_or(0))
 }
@@ -116,7 +120,12 @@ fn check(model: Bounds, arguments: &Arguments) -> anyhow::Result<Checked> {
     for waits in (1..).take_while(|_| !checker.is_done() && !interrupt::has_come()) {
         std::thread::sleep(Duration::from_millis(10));
         if waits % 1_000 == 0 {
-            eprintln!("{}: {} states up to depth {}", model.name, checker.unique_state_count(), checker.max_depth());
+            commands::note!(
+                "{}: {} states up to depth {}",
+                model.name,
+                checker.unique_state_count(),
+                checker.max_depth()
+            );
         }
     }
     let was_interrupted = !checker.is_done();
@@ -168,9 +177,9 @@ pub fn replay(file: &Saved, json: bool) -> Option<anyhow::Result<u8>> {
         let mut steps = Vec::new();
         let broken = Counterexample::deserialize(&content)?.play(&mut steps)?;
         if json {
-            print_json(&serde_json::json!({ "steps": steps, "broken": broken }))?;
+            say_json(&serde_json::json!({ "steps": steps, "broken": broken }));
         } else {
-            print(&format!("{}\n{}\n", steps.join("\n"), broken.map_or("PASS".into(), |rule| format!("FAIL {rule}"))))?;
+            say(&format!("{}\n{}\n", steps.join("\n"), broken.map_or("PASS".into(), |rule| format!("FAIL {rule}"))));
         }
         Ok(u8::from(broken.is_some()))
     };

@@ -33,7 +33,7 @@ use clap::Args;
 use commands::Progress;
 use scenarios::file::{IsolationLevel, parse_duration};
 use sim_clients::postgres::{Address, Connection};
-use sim_core::command::{print, print_json};
+use sim_core::command::{say, say_json};
 use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::faults::Selection;
 
@@ -155,7 +155,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         .with_context(|| format!("cannot create {}: choose another folder with --failures", folder.display()))?;
     interrupt::listen()?;
     if !arguments.json {
-        print(&format!("servers      {servers}\n"))?;
+        say(&format!("servers      {servers}\n"));
     }
 
     let mut run = Run { arguments, database: &database, plan, folder: &folder, schemas: Vec::new(), report };
@@ -178,11 +178,15 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         Ok(()) => report.verdict_without_finding(),
         Err(Halt::Verdict(verdict)) => *verdict,
         Err(Halt::Error(error)) => {
-            report.saved.inspect(|folder| eprintln!("the logs are in {}", folder.display()));
+            report.saved.inspect(|folder| commands::note!("the logs are in {}", folder.display()));
             return Err(error);
         }
     };
-    if arguments.json { print_json(&report) } else { print(&report.to_string()) }?;
+    if arguments.json {
+        say_json(&report)
+    } else {
+        say(&report.to_string())
+    }
     Ok(report.outcome.exit_code())
 }
 
@@ -235,7 +239,7 @@ impl Run<'_> {
         if result.is_err()
             && let Err(error) = cluster.save_disks()
         {
-            eprintln!("warning: the data of the nodes are not saved: {error:#}");
+            commands::note!("warning: the data of the nodes are not saved: {error:#}");
         }
         result
     }
@@ -296,7 +300,7 @@ impl Run<'_> {
     fn remove_schemas(&mut self) {
         for name in self.schemas.drain(..) {
             if schema::remove(self.database, &name).is_err() {
-                eprintln!("warning: a schema may be left: run DROP SCHEMA IF EXISTS {name} CASCADE");
+                commands::note!("warning: a schema may be left: run DROP SCHEMA IF EXISTS {name} CASCADE");
             }
         }
     }

@@ -8,7 +8,8 @@ use checkers::formats::{self, Format, Recorded};
 use checkers::history::History;
 use commands::files;
 use serde::Serialize;
-use sim_core::verdict::Verdict;
+use sim_core::account::Account;
+use sim_core::verdict::{Finding, Verdict};
 
 use super::finding;
 use super::round::Round;
@@ -33,6 +34,9 @@ pub(super) struct Report {
     pub failovers_ms: Vec<u64>,
     /// The comparisons of each checker.
     pub checkers: BTreeMap<&'static str, u64>,
+    /// Of scenario files.
+    #[serde(skip_serializing_if = "Account::is_empty")]
+    account: Account,
     pub gave_up: Vec<String>,
     pub left_out: LeftOut,
 }
@@ -90,6 +94,7 @@ impl Report {
             faults: BTreeMap::new(),
             failovers_ms: Vec::new(),
             checkers: BTreeMap::new(),
+            account: Account::default(),
             gave_up: Vec::new(),
             left_out: LeftOut::default(),
         }
@@ -104,6 +109,13 @@ impl Report {
         *self.checkers.entry(checker).or_default() += comparisons;
     }
 
+    pub fn add_account(&mut self, account: &Account) {
+        self.compare("invariants", account.checks());
+        self.account.add(account);
+        let why = "`never` is queried in each burst, and not after each commit";
+        self.left_out.checkers.insert("invariants", why);
+    }
+
     /// The verdict of a run in which no checker has found anything.
     pub fn verdict_without_finding(&self) -> Verdict {
         let Counts { rounds, rounds_without_commit, commits, .. } = self.total;
@@ -112,6 +124,12 @@ impl Report {
                 "{commits} transactions have committed, and none in {rounds_without_commit} of {rounds} rounds"
             );
             return Verdict::Vacuous(finding("clients", "too-few-commits", message));
+        }
+        if let [first, others @ ..] = &self.account.missing()[..] {
+            return Verdict::Vacuous(Finding {
+                evidence: others.to_vec(),
+                ..finding("scripts", "untested", first.clone())
+            });
         }
         match self.gave_up.first() {
             Some(first) => Verdict::GaveUp(finding("checkers", "undecided", first.clone())),
@@ -190,6 +208,7 @@ impl fmt::Display for Report {
         }
         writeln!(f, "comparisons  {}", listed(&self.checkers))?;
         self.gave_up.iter().try_for_each(|reason| writeln!(f, "gave up      {reason}"))?;
+        self.account.tolerated().iter().try_for_each(|gap| writeln!(f, "untested     {gap}"))?;
         let LeftOut { checkers, workloads, keys } = &self.left_out;
         for (what, reasons) in [("checker", checkers), ("workload", workloads), ("key", keys)] {
             let mut names: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

@@ -9,6 +9,7 @@ use checkers::transactions::Level;
 use scenarios::file::{self, Application, Objection, ObjectionKind};
 use scenarios::{CheckResult, Client as _, ClientProgram, FinalRead, Recorder, Scenario, SetupError, real};
 use sim_clients::complete;
+use sim_core::account::Account;
 use sim_core::verdict::{Finding, Verdict};
 
 use super::client::{Database, LONG_TIMEOUT, RealClient, Session};
@@ -145,7 +146,7 @@ impl<'a> Round<'a> {
         }
         report.add_round(self.scenario.name(), &counts);
         if let Some(watched) = watched {
-            report.compare("invariants", watched.map_err(objected)?);
+            report.add_account(&watched.map_err(objected)?);
         }
         disturbed
     }
@@ -169,22 +170,25 @@ impl<'a> Round<'a> {
         recorder
     }
 
-    /// Evaluates the invariants in each burst. Returns how many have answered.
-    fn watch(&self, application: &Application, pace: &Pace) -> Result<u64, Objection> {
-        let (mut client, mut answered) = (self.helper().until(&pace.is_over), 0);
+    /// Evaluates the invariants in each burst.
+    fn watch(&self, application: &Application, pace: &Pace) -> Result<Account, Objection> {
+        let (mut client, mut account) = (self.helper().until(&pace.is_over), Account::default());
         while !pace.is_over.load(Ordering::Relaxed) {
-            answered += complete(file::real::watch(application, &mut client)).unwrap_or(Ok(0))?;
+            complete(file::real::watch(application, &mut client, &mut account)).transpose()?;
             pace.await_burst();
         }
-        Ok(answered)
+        Ok(account)
     }
 
     /// A scenario file has no final read: its rules are judged here.
     fn read_finally(&mut self, report: &mut Report) -> Result<Option<FinalRead>, Halt> {
         let (mut client, recorder) = (self.helper(), &mut self.recorder);
         if let Some(application) = self.scenario.application() {
-            let judged = client.patiently(async |client| file::real::judge(application, client, recorder).await);
-            report.compare("invariants", answered("final-read", judged, &client)?.map_err(objected)?);
+            let mut account = application.account(recorder);
+            let judged =
+                client.patiently(async |client| file::real::judge(application, client, recorder, &mut account).await);
+            answered("final-read", judged, &client)?.map_err(objected)?;
+            report.add_account(&account);
             return Ok(None);
         }
         let workload = &self.scenario.workload;

@@ -28,9 +28,6 @@ pub struct Remarks {
     pub faults_ended_us: Option<u64>,
     /// The statements of scripts that ended in errors, those with syntax errors first.
     pub failed_statements: Vec<FailedStatement>,
-    /// The statements and assertions of a scenario file that a passing run has not reached, like `shop.toml:12`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) lines_not_run: Vec<String>,
     /// Whether the run is one of a scenario file, whose author may wait for a fault that the atlas has held back.
     #[serde(skip)]
     pub(crate) is_of_file: bool,
@@ -56,10 +53,6 @@ impl Undone for Remarks {
         if !self.failed_statements.is_empty() {
             lines.push(("statements", format!("{} ended in errors", number(self.failed_statements.len() as u64))));
             name(&mut lines, &self.failed_statements, ToString::to_string);
-        }
-        if !self.lines_not_run.is_empty() {
-            lines.push(("script lines", format!("{} never ran", number(self.lines_not_run.len() as u64))));
-            name(&mut lines, &self.lines_not_run, String::clone);
         }
         lines
     }

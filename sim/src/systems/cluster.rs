@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use scenarios::knobs::SKIP_CHECKS;
-use scenarios::{FaultsMode, Overrides, Recorder, Scenario};
+use scenarios::{FaultsMode, Overrides, Recorder, Scenario, Workload};
 use sim_core::branch::Branch;
 use sim_core::shrink::{Shrinker, Size};
 
@@ -50,6 +50,15 @@ impl System for Cluster {
 
     fn branched(scenario: Scenario, branch: Branch) -> Scenario {
         crate::universe::branched(scenario, branch)
+    }
+
+    /// The rules of a scenario file are judged after the run, so one that is broken has no effect on the others.
+    fn past(scenario: &Scenario, excused: &Verdict) -> Option<Scenario> {
+        let (Verdict::Rule(finding), Workload::File { application, isolation }) = (excused, &scenario.workload) else {
+            return None;
+        };
+        let workload = Workload::File { application: application.past(finding)?.into(), isolation: *isolation };
+        Some(Scenario { workload, ..scenario.clone() })
     }
 
     fn describe(scenario: &Scenario) -> Description {

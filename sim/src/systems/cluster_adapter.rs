@@ -70,7 +70,7 @@ fn with_file(scenario: &Scenario, path: &Path) -> anyhow::Result<Scenario> {
     let file = sim_clients::read_scenario(path)?;
     if let Workload::File { application, isolation } = &scenario.workload {
         for note in file.notes_on_edits(application, Some(*isolation)) {
-            eprintln!("note: {note}");
+            commands::note!("note: {note}");
         }
     }
     file.replace_in(scenario).map_err(|why| anyhow!(why))

@@ -68,6 +68,11 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
     }
 }
 
+/// The name of the system that a seed draws, unless that is the cluster.
+pub(crate) fn other_system(seed: u64, overrides: &scenarios::Overrides) -> Option<&'static str> {
+    drawn(seed, overrides).map(|(name, _)| name)
+}
+
 /// The universe that `sim --seed` plays. The seed also draws its system.
 pub fn draw(seed: u64, options: &scenarios::Overrides) -> Universe {
     match drawn(seed, options) {

@@ -12,7 +12,7 @@ use commands::files;
 use scenarios::file::parse_fault;
 use scenarios::{Scenario, Told};
 use serde::Serialize;
-use sim_core::command::{print, print_json};
+use sim_core::command::{print, print_json, say, say_json};
 use sim_core::trace::Trace;
 
 use crate::explain::compare::{compare, same_names};
@@ -96,11 +96,10 @@ pub(super) fn run(Arguments { path, without, with, out, json }: &Arguments) -> a
     let (before, after) = (Recording::of(scenario), Recording::of(changed));
     let difference = differ(&before, &after, changes.join(", and "));
     if let Some(out) = out {
-        Trace::<Cluster>::new(after.scenario.clone(), after.report.digest.clone(), after.report.outcome.clone())
-            .save(out)?;
+        Trace::<Cluster>::of_run(after.scenario.clone(), &after.report).save(out)?;
     }
     if *json {
-        print_json(&difference)?;
+        say_json(&difference);
     } else {
         let is_new = |fault: &&scenarios::Fault| !before.scenario.faults.contains(fault);
         let missed = after.report.remarks.faults_not_fired.iter().filter(is_new);
@@ -112,7 +111,7 @@ pub(super) fn run(Arguments { path, without, with, out, json }: &Arguments) -> a
         let known = struck(&before);
         let first_new = struck(&after).into_iter().find(|line| !known.contains(line));
         changes.extend(first_new.map(|line| format!("only the changed run has, at {line}")));
-        print(&text(&changes, &difference))?;
+        say(&text(&changes, &difference));
     }
     Ok(difference.after.exit_code())
 }

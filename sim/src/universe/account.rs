@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use scenarios::file::Coverage;
+use scenarios::file::caveats;
 use scenarios::{Recorder, Scenario};
+use sim_core::account::{Account, ItemKind, WRITES};
 use sim_core::report::disk_faults;
 
 use super::phases::{Played, Record};
@@ -12,12 +13,6 @@ use crate::hardware::disk;
 use crate::run::remarks::{DELAYED, Remarks};
 use crate::run::report::Counts;
 use crate::run::verdict::Verdict;
-
-/// What Orrery does in another way than PostgreSQL, so that a scenario file can pass here and fail there.
-const LOCK_WAIT: &str = "caveat: a statement waited for a lock and then ran again as a whole, which PostgreSQL does not do. \
-    It could break a rule that held here: add --on postgres";
-const CONCURRENT_INDEX: &str = "caveat: CREATE INDEX CONCURRENTLY ran without waiting for older snapshots, as PostgreSQL \
-    would. It could deadlock there: add --on postgres";
 
 impl Universe {
     /// Sums up the run.
@@ -44,17 +39,17 @@ impl Universe {
             fired.into_iter().chain(disk_faults(&disks)).filter(|(_, n)| *n > 0).map(|(kind, n)| (kind.to_string(), n)),
         );
         let monitor = self.monitor.borrow();
-        let coverage = self.scenario.application().map(|it| Coverage::of(it, &record.all)).unwrap_or_default();
-        // These come after the verdict: a count of 0 makes only a whole sweep vacuous.
-        record.checks.extend(coverage.writes.map(|count| (Coverage::WRITES.to_owned(), count)));
-        if coverage.misses_all_rules && outcome.is_pass() {
-            record.checks.push((Coverage::RULES.to_owned(), 0));
+        let (mut probes, mut account) = (engine::probe::counts(), Account::default());
+        if let Some(application) = self.scenario.application() {
+            account = record.account.take().unwrap_or_else(|| application.account(&record.all));
+            self.count_written_faults(&mut account);
+            // This comes after the verdict: a count of 0 makes only a whole sweep vacuous.
+            let writes = account.items().filter(|(item, _)| item.kind == ItemKind::Write);
+            let writes = writes.map(|(_, count)| count.succeeded).reduce(|sum, more| sum + more);
+            record.checks.extend(writes.map(|sum| (WRITES.to_owned(), sum)));
+            probes.extend(caveats(&record.all));
         }
-        let mut probes = engine::probe::counts();
-        let caveats = [(LOCK_WAIT, coverage.lock_waits), (CONCURRENT_INDEX, coverage.concurrent_indexes)];
-        probes.extend(caveats.into_iter().filter(|(_, count)| *count > 0));
         let remarks = Remarks {
-            lines_not_run: if outcome.is_pass() { coverage.lines_not_run } else { Vec::new() },
             faults_not_fired: self.faults_not_fired(),
             faults_ended_us: self.peace.get().map(|ns| ns / 1_000),
             failed_statements: record.all.failed_statements(),
@@ -88,6 +83,7 @@ impl Universe {
             pace: record.pace,
             remarks,
             checks: record.checks,
+            account,
             story: self.story.take(),
             probes,
             record: record.all,

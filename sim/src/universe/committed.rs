@@ -2,10 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 
-use scenarios::file::{self, Coverage, Logged, Objection, ObjectionKind};
-use scenarios::{Recorder, Scenario, When};
+use scenarios::file::{self, Logged, Objection, ObjectionKind};
+use scenarios::{Scenario, When};
+use sim_core::account::RULES;
 
 use super::orrery::OrreryNode;
+use super::phases::Record;
 use super::{Universe, tasks};
 use crate::run::verdict::{Finding, Verdict};
 
@@ -65,25 +67,18 @@ impl Universe {
         self.happened(|when| matches!(when, When::Committed { count } if count <= commits));
     }
 
-    /// Judges the rules of a scenario file. Adds the number of their checks to `checks`.
-    pub(super) fn judge_rules(
-        &self,
-        recorder: &Recorder,
-        is_at_rest: bool,
-        checks: &mut Vec<(String, u64)>,
-    ) -> Verdict {
-        if self.scenario.application().is_none() {
-            return Verdict::Pass;
-        }
+    /// Judges the rules of a scenario file. Adds its account and the number of its checks to the record.
+    pub(super) fn judge_rules(&self, record: &mut Record, is_at_rest: bool) -> Verdict {
+        let Some(application) = self.scenario.application() else { return Verdict::Pass };
         let log = self.committed.log.borrow();
         let known = self.committed.base + log.len() as u64;
         if known < self.committed.highest.get() {
             let message = format!("entry {} was compacted before the simulator saw it", known + 1);
             return Verdict::GaveUp(self.finding("invariant", "incomplete-log", message, Vec::new()));
         }
-        let mut comparisons = 0;
-        let judged = file::judge(&self.scenario, recorder, &log, is_at_rest, &mut comparisons);
-        checks.extend((comparisons > 0).then(|| (Coverage::RULES.to_owned(), comparisons)));
+        let account = record.account.insert(application.account(&record.all));
+        let judged = file::judge(&self.scenario, &record.all, &log, is_at_rest, account);
+        record.checks.extend(Some((RULES.to_owned(), account.checks())).filter(|(_, checks)| *checks > 0));
         let Err(Objection { kind, name, message, evidence, at_ns, operations, .. }) = judged else {
             return Verdict::Pass;
         };

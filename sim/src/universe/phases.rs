@@ -15,6 +15,7 @@ use engine::sql::SqlState;
 use madsim::runtime::Runtime;
 use scenarios::file::Logged;
 use scenarios::{Fate, FinalRead, Mode, Recorder, Scenario, SetupError, run_final, run_setup};
+use sim_core::account::Account;
 
 use super::operator::is_majority;
 use super::orrery::Orrery;
@@ -53,6 +54,7 @@ pub struct Played {
     pub remarks: Remarks,
     /// The checkers, each with the number of its comparisons.
     pub checks: Vec<(String, u64)>,
+    pub account: Account,
     pub story: Vec<Moment>,
     /// How often each probe of the engine was passed.
     pub probes: BTreeMap<&'static str, u64>,
@@ -123,6 +125,7 @@ pub fn wreck(message: String) -> Played {
         pace: Pace::default(),
         remarks: Remarks::default(),
         checks: Vec::new(),
+        account: Account::default(),
         story: Vec::new(),
         probes: engine::probe::counts(),
         record: Recorder::new(),
@@ -141,6 +144,8 @@ pub(super) struct Record {
     clients: Rc<RefCell<Vec<Recorder>>>,
     pub(super) all: Recorder,
     pub(super) checks: Vec<(String, u64)>,
+    /// Of a scenario file, once its rules have been judged.
+    pub(super) account: Option<Account>,
     pub(super) pace: Pace,
     /// Whether the cluster worked again after the faults.
     recovered: bool,
@@ -374,7 +379,7 @@ impl Universe {
         let mut verdict = self.judge_clients(&record.all, last, &mut record.checks);
         // The user's rules come last, because a bug of the engine can break them too.
         if verdict.is_pass() {
-            verdict = self.judge_rules(&record.all, last.is_some(), &mut record.checks);
+            verdict = self.judge_rules(record, last.is_some());
         }
         // A run that tested nothing must not pass.
         if verdict.is_pass() {

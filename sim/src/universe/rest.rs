@@ -15,7 +15,7 @@ use std::rc::Rc;
 
 use scenarios::{Recorder, Setup, SetupError, run_oldest, run_write};
 
-use super::orrery::Orrery;
+use super::orrery::{EARLIER_ROWS, Orrery};
 use super::pace::Timed;
 use super::phases::Played;
 use super::turn::Gauge;
@@ -127,6 +127,10 @@ impl Universe {
             }
             match self.read_gauges(clients).await {
                 Ok(compared) => return Ok(compared),
+                // This gauge counts the rows of a table, which a visitor may change.
+                Err(finding) if finding.anomaly == EARLIER_ROWS && self.has_visitor_written() => {
+                    return Err(self.unexpected(finding));
+                }
                 Err(finding) if tasks::now_ns() >= end => return Err(Verdict::Liveness(finding)),
                 Err(_) => {}
             }

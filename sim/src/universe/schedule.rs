@@ -4,35 +4,35 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use scenarios::file::Application;
 use scenarios::{Fault, FaultKind, When};
+use sim_core::account::{Account, Expectation};
 
 use super::record::Occurrence;
 use super::signal::Signal;
 use super::{Universe, tasks, translate};
 use crate::run::film::What;
+use crate::run::remarks::HELD_BACK;
 
 type Action = Box<dyn FnOnce(&Universe)>;
 
+/// The position of the written fault that has led to an action. Such a fault can wait for some time or for a leader before it strikes.
+type Cause = Option<usize>;
+
+#[derive(Default)]
 pub struct Timeline {
     /// By time in nanoseconds. The second part of the key keeps the order of planning for equal times.
-    actions: RefCell<BTreeMap<(u64, u64), Action>>,
+    actions: RefCell<BTreeMap<(u64, u64), (Action, Cause)>>,
     /// How many actions were ever planned.
     planned: Cell<u64>,
     /// Wakes the task that runs the actions, because the next one may have changed.
     signal: Signal,
     /// The times and events at which scheduled faults have happened.
     fired: RefCell<BTreeSet<When>>,
-}
-
-impl Default for Timeline {
-    fn default() -> Self {
-        Self {
-            actions: RefCell::default(),
-            planned: Cell::new(0),
-            signal: Signal::default(),
-            fired: RefCell::default(),
-        }
-    }
+    /// Of the present action.
+    cause: Cell<Cause>,
+    /// For each written fault whose turn has come: whether it has struck, or was held back.
+    struck: RefCell<BTreeMap<usize, bool>>,
 }
 
 impl Universe {
@@ -40,7 +40,7 @@ impl Universe {
     pub fn plan(&self, at: u64, action: impl FnOnce(&Self) + 'static) {
         let timeline = &self.timeline;
         timeline.planned.set(timeline.planned.get() + 1);
-        timeline.actions.borrow_mut().insert((at, timeline.planned.get()), Box::new(action));
+        timeline.actions.borrow_mut().insert((at, timeline.planned.get()), (Box::new(action), timeline.cause.get()));
         timeline.signal.notify();
     }
 
@@ -69,12 +69,14 @@ impl Universe {
             loop {
                 // Taken out of the map before it runs, because an action can plan others.
                 let next = timeline.actions.borrow_mut().pop_first();
-                let Some(((at, order), action)) = next else { break };
+                let Some(((at, order), (action, cause))) = next else { break };
                 if at > tasks::now_ns() {
-                    timeline.actions.borrow_mut().insert((at, order), action);
+                    timeline.actions.borrow_mut().insert((at, order), (action, cause));
                     break;
                 }
+                timeline.cause.set(cause);
                 action(&self);
+                timeline.cause.set(None);
             }
         }
     }
@@ -107,7 +109,29 @@ impl Universe {
     /// The time or the event of a scheduled fault has come.
     pub(super) fn fire(&self, when: When, kind: &FaultKind) {
         self.timeline.fired.borrow_mut().insert(when);
+        let written = self.scenario.application().map(Application::written_faults).unwrap_or_default();
+        self.timeline.cause.set(written.iter().position(|it| it.fault.when == when && it.fault.kind == *kind));
         self.inject_scheduled(kind);
+    }
+
+    /// Adds the written faults that the scenario still has.
+    pub(super) fn count_written_faults(&self, account: &mut Account) {
+        let written = self.scenario.application().map(Application::written_faults).unwrap_or_default();
+        for it in written.iter().filter(|it| self.scenario.faults.contains(&it.fault)) {
+            let first = written.iter().position(|other| other.fault == it.fault).expect("it is in the list");
+            let count = account.count(it.item());
+            if it.is_rare {
+                count.expected = Expectation::Rare;
+            }
+            match self.timeline.struck.borrow().get(&first) {
+                Some(true) => count.succeed(1),
+                Some(false) => count.stop("the atlas has held it back; --mode unrestricted allows it"),
+                None if self.timeline.fired.borrow().contains(&it.fault.when) => {
+                    count.stop("the faults ended while it waited for its delay or its node");
+                }
+                None => count.explain("the faults ended before its time or its event"),
+            }
+        }
     }
 
     /// The scheduled faults that have not happened. A restart is none: it only ends a crash, as the end of the faults does.
@@ -126,7 +150,14 @@ impl Universe {
         {
             self.film_downtime(node, down_us);
         }
+        let held_back = || self.faults.borrow().get(HELD_BACK).copied();
+        let before = held_back();
         kind.strike(self);
+        if let Some(position) = self.timeline.cause.get()
+            && !matches!(kind, FaultKind::Aimed { .. } | FaultKind::Delayed { .. })
+        {
+            self.timeline.struck.borrow_mut().entry(position).or_insert(held_back() == before);
+        }
         // If the fault names one node, the probes that it passed belong to that node.
         self.film_probes(if let [node] = kind.nodes()[..] { Some(node) } else { None });
     }

@@ -42,10 +42,14 @@ impl Universe {
         });
     }
 
+    pub(super) fn has_visitor_written(&self) -> bool {
+        self.visitors.writers.get() > 0
+    }
+
     /// The verdict for answers that the workload does not expect. A visitor who has changed its tables explains them better
     /// than a bug of the engine does.
     pub(super) fn unexpected(&self, finding: Finding) -> Verdict {
-        if self.visitors.writers.get() == 0 {
+        if !self.has_visitor_written() {
             return Verdict::Safety(finding);
         }
         Verdict::Rule(Finding { message: format!("after a visitor has changed data: {}", finding.message), ..finding })

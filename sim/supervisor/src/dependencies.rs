@@ -49,6 +49,21 @@ impl Opened {
         self.0.extend(other.0);
     }
 
+    fn of_run(digest: &str) -> Option<Arc<Self>> {
+        let digest = u64::from_str_radix(digest, 16).ok()?;
+        RUNS.lock().expect("a panic ends the program").by_digest.get(&digest).cloned()
+    }
+
+    /// The files of a [remembered](Self::remember) run. A directory is left out, because a sweep's own output can change it.
+    pub fn files_of_run(digest: &str) -> Vec<PathBuf> {
+        Self::of_run(digest)
+            .iter()
+            .flat_map(|opened| opened.0.values())
+            .filter(|path| path.is_file())
+            .cloned()
+            .collect()
+    }
+
     pub fn remember(mut self, digest: u64) {
         // The others were made by the run, or are devices.
         self.0.retain(|_, real| real.is_file() || real.is_dir());
@@ -71,8 +86,7 @@ pub struct Dependencies {
 impl Dependencies {
     /// `None` unless this process has [remembered](Opened::remember) a run with this digest.
     pub fn of_run(digest: &str) -> Option<Self> {
-        let digest = u64::from_str_radix(digest, 16).ok()?;
-        let opened = Arc::clone(RUNS.lock().expect("a panic ends the program").by_digest.get(&digest)?);
+        let opened = Opened::of_run(digest)?;
         let files = opened.0.iter().filter_map(|(name, real)| Some((name.clone(), hash(real).ok()?)));
         Some(Self { machine: machine(), files: files.collect() })
     }

@@ -20,6 +20,7 @@
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
 
+#![deny(clippy::print_stdout, clippy::print_stderr, reason = "they panic at a closed pipe: use `commands::output`")]
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![expect(
     clippy::disallowed_types,

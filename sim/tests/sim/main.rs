@@ -2,6 +2,7 @@
 
 mod branching;
 mod command_line;
+mod damaged_files;
 mod determinism;
 mod disk_conformance;
 mod filming;
@@ -30,6 +31,7 @@ mod systems;
 mod trace_formats;
 mod traces;
 mod travelling;
+mod verdicts;
 
 /// For universes of the cluster that take a fraction of a second without optimisation. Each virtual second costs, also an idle one.
 fn short_cluster(ops: usize) -> scenarios::Overrides {

@@ -144,10 +144,43 @@ fn a_lost_connection_excuses_only_a_worker_that_gives_up() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, and the rights of the supervisor"]
+fn each_state_that_the_server_commits_is_checked_or_counted() {
+    let top = "setup = \"CREATE TABLE c AS SELECT 0 AS n; CREATE TABLE caps AS SELECT 0 AS most; \
+               CREATE FUNCTION add(k int) RETURNS int LANGUAGE sql AS 'UPDATE c SET n = n + k RETURNING n'\"\n";
+    let rule = "[[invariant]]\nname = 'cap'\nnever = 'SELECT n FROM c, caps WHERE n > most'\n";
+    let play =
+        |command: &str, code| workers(top, 1, command, rule).sim("--scenario a.toml --seed 1 --faults none", code);
+    play("psql -c 'SELECT pg_advisory_xact_lock(1), add(1)' -c 'SELECT add(-1)'", 1);
+    play("psql -c 'BEGIN; SELECT add(1); COMMIT; BEGIN; ROLLBACK' -c 'SELECT add(-1)'", 1);
+    let hidden = "psql -c 'BEGIN; SELECT add(1); COMMIT; SELECT add(-1)'";
+    assert_has(&play(hidden, 0), &["not checked on 1 of 3 committed states", " untested=1"]);
+    let savepoints = "psql -c BEGIN -c 'SAVEPOINT a' -c 'SELECT add(1)' -c 'SAVEPOINT b' -c 'SELECT add(-1)' -c COMMIT";
+    assert!(!play(savepoints, 0).contains("untested"));
+    let locked = "psql -c BEGIN -c 'LOCK caps' -c 'SELECT pg_sleep(3)' -c COMMIT & sleep 1; psql -c 'SELECT add(1)' -c 'SELECT add(-1)'; wait";
+    assert_has(&play(locked, 0), &["was not checked on", "lock timeout"]);
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, and the rights of the supervisor"]
+fn a_state_notices_a_change_of_a_file_that_a_worker_reads() {
+    let folder = workers(COUNTER, 1, "psql -f work.sql", "");
+    folder.write("work.sql", "UPDATE c SET n = 1");
+    let night = "sweep --scenario a.toml --state s --seeds 0..1 --faults none";
+    for _ in 0..2 {
+        folder.sim(night, 0);
+    }
+    folder.write("work.sql", "UPDATE c SET n = 2");
+    folder.sim(night, 5);
+}
+
+#[test]
 fn a_file_says_what_does_not_fit_its_workers() {
     let told = "[[invariant]]\nname = 'a'\nfinally = 'TABLE sim.told'";
     for (top, rest, options, part) in [
         ("ops = 5\n", "", "", "`ops` is for scripts"),
+        ("faults = ['kill']\n", "", "", "choose among reset"),
+        ("nodes = 3\n", "", "", "`nodes` is for Orrery's cluster"),
         ("", told, "", "`sim.told` has only what scripts were told"),
         ("", "", "--on orrery", "add --on postgres"),
         ("", "", "--on postgre", "did you mean `postgres`?"),

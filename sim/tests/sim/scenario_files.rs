@@ -197,12 +197,11 @@ fn values_of_a_wide_range_are_not_shared() {
 #[test]
 fn a_pass_names_the_lines_that_never_ran() {
     let folder = file(CALM, "SELECT 1;\n\\if :serial > 6\nINSERT INTO t VALUES (:serial);\n\\assert true\n\\endif", "");
-    for (ops, count, lines) in [(6, 0, json!(["a.toml:11", "a.toml:12"])), (7, 1, Value::Null)] {
-        let report = folder.json(&format!("--scenario a.toml --seed 1 --ops {ops}"), 0);
-        assert_eq!(report["remarks"]["lines_not_run"], lines);
-        for check in ["your writes", "your rules"] {
-            assert!(report["checks"].as_array().unwrap().contains(&json!([check, count])), "{}", report["checks"]);
-        }
+    let gaps = ["the branch of \"go\" at a.toml:10", "the write of \"go\" at a.toml:11", " untested=3"];
+    assert_has(&folder.sim("--scenario a.toml --seed 1", 0), &gaps);
+    let report = folder.json("--scenario a.toml --seed 1 --ops 7", 0);
+    for check in ["your writes", "your rules"] {
+        assert!(report["checks"].as_array().unwrap().contains(&json!([check, 1])), "{}", report["checks"]);
     }
 }
 
@@ -210,8 +209,8 @@ fn a_pass_names_the_lines_that_never_ran() {
 fn a_sweep_needs_a_write_but_not_in_each_universe() {
     let script = |condition| format!("SELECT 1;\n\\if {condition}\nINSERT INTO t VALUES (:serial);\n\\endif");
     let never = file(CALM, &script("false"), &invariant("never", "SELECT 1 FROM t"));
-    assert_has(&never.sim("sweep --scenario a.toml --seeds 0..2", 5), &["no write of your scripts"]);
-    assert_has(&never.sim("levels a.toml --seeds 0..1", 5), &["no write of your scripts"]);
+    assert_has(&never.sim("sweep --scenario a.toml --seeds 0..2", 5), &["the branch of \"go\" at a.toml:10"]);
+    assert_has(&never.sim("levels a.toml --seeds 0..1", 5), &["the branch of \"go\" at a.toml:10"]);
     file(CALM, &script("random(1, 10) = 1"), "").sim("sweep --scenario a.toml --seeds 0..10", 0);
 }
 
@@ -219,7 +218,7 @@ fn a_sweep_needs_a_write_but_not_in_each_universe() {
 fn a_run_that_tests_nothing_is_vacuous() {
     let rule = invariant("finally", "SELECT 1 FROM t HAVING count(*) = 0");
     for (script, words) in [
-        ("INSERT INTO t (id, nn) VALUES (:serial, 1);", &["failed-statements", "a.toml:9, 6 times", "nn"][..]),
+        ("INSERT INTO t (id, nn) VALUES (:serial, 1);", &["failed-statements", "6 × a.toml:9", "nn"][..]),
         ("SELECT n FROM t \\gset", &["failed-statements", "\\gset needs one row"]),
         ("BEGIN; INSERT INTO t VALUES (1);", &["failed-statements", "ends within a transaction"]),
         ("DROP SCHEMA IF EXISTS sim CASCADE;", &["reserved-schema"]),

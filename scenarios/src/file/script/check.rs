@@ -38,7 +38,7 @@ pub(crate) fn check_variables(script: &Script, all: &[Script], given: &Variables
                 it.visit_variables(&mut |name, at| used.push((name, at)));
                 used.into_iter().try_for_each(|(name, at)| check_name(name, at))?;
             }
-            Command::Jump(_) => {}
+            Command::Jump(_) | Command::Branch | Command::Rare => {}
         }
     }
     Ok(())
@@ -109,11 +109,14 @@ fn with_stand_ins(sql: &str, letter: &str) -> String {
     substitute(sql, &references(sql).map(|used| stand_in(used.name)).collect())
 }
 
-/// The offsets of the statements that are meant to change rows. A query can still write through a function.
-pub(crate) fn writes(script: &Script) -> impl Iterator<Item = usize> {
-    script.commands.iter().filter_map(|(command, bytes)| {
-        let Command::Sql(sql, _) = command else { return None };
-        let parsed = ["1", "x"].into_iter().find_map(|letter| parse_all(&with_stand_ins(sql, letter)).ok())?;
-        parsed.iter().any(|statement| statement.category() == Category::Write).then_some(bytes.start)
-    })
+/// The first words of the statements that change rows, and of their tags.
+pub(crate) const WRITES: [&str; 4] = ["INSERT", "UPDATE", "DELETE", "MERGE"];
+
+/// Whether a text is meant to change rows. A query can still write through a function.
+pub fn is_write(sql: &str) -> bool {
+    match ["1", "x"].into_iter().find_map(|letter| parse_all(&with_stand_ins(sql, letter)).ok()) {
+        Some(parsed) => parsed.iter().any(|statement| statement.category() == Category::Write),
+        // PostgreSQL knows more than this parser.
+        None => statements(sql).into_iter().any(|statement| WRITES.iter().any(|verb| begins_with(statement, verb))),
+    }
 }

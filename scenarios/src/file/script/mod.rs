@@ -1,7 +1,7 @@
 //! Scripts in the language of pgbench: SQL with variables, and commands that begin with a backslash.
 //!
 //! A script becomes a flat list of [`Command`]s, in which `\if` jumps ahead. There are no loops, so each command runs at most
-//! once. The language is described in PostgreSQL's manual, under "pgbench", "Custom Scripts". `\assert` is an addition.
+//! once. The language is described in PostgreSQL's manual, under "pgbench", "Custom Scripts". `\assert` and `\rare` are additions.
 
 mod check;
 mod expression;
@@ -9,11 +9,13 @@ mod functions;
 mod sql;
 mod value;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use engine::sql::client::is_empty;
 
-pub(crate) use self::check::{check_sql, check_variables, writes};
+pub use self::check::is_write;
+pub(crate) use self::check::{WRITES, check_sql, check_variables};
 pub(crate) use self::expression::{Expression, is_name};
 pub(crate) use self::functions::DEFAULT_SEED;
 pub(crate) use self::sql::substitute;
@@ -23,7 +25,7 @@ use super::source::{Flaw, first_word};
 /// The longest script, in bytes. Finding the end of a statement can take time that is quadratic in its length.
 const MAX_BYTES: usize = 64 << 10;
 
-const COMMANDS: [&str; 9] = ["set", "sleep", "if", "elif", "else", "endif", "gset", "aset", "assert"];
+const COMMANDS: [&str; 10] = ["set", "sleep", "if", "elif", "else", "endif", "gset", "aset", "assert", "rare"];
 
 #[derive(Debug)]
 pub(crate) struct Script {
@@ -31,6 +33,10 @@ pub(crate) struct Script {
     pub commands: Vec<(Command, Range<usize>)>,
     /// How many calls of random functions the script has.
     pub randoms: usize,
+    /// The indexes of the commands that a sweep may miss.
+    pub rare: BTreeSet<usize>,
+    /// Those of the statements that are meant to change rows.
+    pub writes: BTreeSet<usize>,
 }
 
 #[derive(Debug)]
@@ -43,6 +49,10 @@ pub(crate) enum Command {
     Unless(Expression, usize),
     Jump(usize),
     Assert(Expression),
+    /// Does nothing. It begins a branch of an `\if`, so that the account can tell whether that was taken.
+    Branch,
+    /// Does nothing. The rest of its branch, or of the script, is rare.
+    Rare,
 }
 
 /// Makes variables of the columns of a result.
@@ -60,6 +70,8 @@ struct Open {
     condition: Option<usize>,
     /// The indexes of the jumps from the ends of its branches.
     exits: Vec<usize>,
+    /// The index of the start of its present branch.
+    branch: usize,
 }
 
 impl Script {
@@ -67,7 +79,8 @@ impl Script {
         if text.len() > MAX_BYTES {
             return Err(Flaw::new(0, "the script is longer than 64 KiB", "put its data into the setup"));
         }
-        let (mut script, mut open) = (Self { commands: Vec::new(), randoms: 0 }, Vec::new());
+        let (mut script, mut open) =
+            (Self { commands: Vec::new(), randoms: 0, rare: BTreeSet::new(), writes: BTreeSet::new() }, Vec::new());
         let mut at = first_word(text);
         while at < text.len() {
             let end = if text[at..].starts_with('\\') && !text[at..].starts_with("\\;") {
@@ -78,6 +91,7 @@ impl Script {
                 let sql = sql::take_statement(&text[at..]);
                 let end = at + sql.len();
                 if !is_empty(&sql) {
+                    script.writes.extend(is_write(&sql).then_some(script.commands.len()));
                     script.commands.push((Command::Sql(sql.trim_end().to_owned(), None), at..end));
                 }
                 end
@@ -90,6 +104,7 @@ impl Script {
         if !script.commands.iter().any(|(command, _)| matches!(command, Command::Sql(..))) {
             return Err(Flaw::new(0, "the script has no SQL", "add a statement"));
         }
+        script.mark_rare(None);
         Ok(script)
     }
 
@@ -117,19 +132,29 @@ impl Script {
                 Command::Sleep(expression::parse(line, after_name, &mut self.randoms)?, us)
             }
             "assert" => Command::Assert(expression(after_name)?),
+            "rare" => check_end(text, after_name).map(|()| Command::Rare)?,
             "if" => {
-                open.push(Open { at, condition: Some(self.commands.len()), exits: Vec::new() });
-                Command::Unless(expression(after_name)?, 0)
+                let (condition, next) = (expression(after_name)?, self.commands.len());
+                open.push(Open { at, condition: Some(next), exits: Vec::new(), branch: next + 1 });
+                self.commands.push((Command::Unless(condition, 0), at..text.len()));
+                Command::Branch
             }
             "elif" => {
                 let condition = expression(after_name)?;
                 let open = self.end_branch(open, at)?;
-                open.condition = Some(self.commands.len());
-                Command::Unless(condition, 0)
+                (open.condition, open.branch) = (Some(self.commands.len()), self.commands.len() + 1);
+                self.commands.push((Command::Unless(condition, 0), at..text.len()));
+                Command::Branch
             }
-            "else" => return check_end(text, after_name).and_then(|()| self.end_branch(open, at).map(drop)),
+            "else" => {
+                check_end(text, after_name)?;
+                let open = self.end_branch(open, at)?;
+                open.branch = self.commands.len();
+                Command::Branch
+            }
             "endif" => {
-                let Open { condition, exits, .. } = open.pop().ok_or_else(|| without_if(at))?;
+                let Open { condition, exits, branch, .. } = open.pop().ok_or_else(|| without_if(at))?;
+                self.mark_rare(Some(branch));
                 condition.into_iter().chain(exits).for_each(|jump| self.land(jump));
                 return check_end(text, after_name);
             }
@@ -163,10 +188,20 @@ impl Script {
         let open = open.last_mut().ok_or_else(|| without_if(at))?;
         let late = || Flaw::new(at, "this branch follows \\else", "make \\else the last branch");
         let condition = open.condition.take().ok_or_else(late)?;
+        self.mark_rare(Some(open.branch));
         open.exits.push(self.commands.len());
         self.commands.push((Command::Jump(0), at..at));
         self.land(condition);
         Ok(open)
+    }
+
+    /// Marks what follows a `\rare` in the branch that has just ended, or in the whole script. A branch that begins with it is rare
+    /// itself. Those of inner branches are marked already.
+    fn mark_rare(&mut self, branch: Option<usize>) {
+        let is_own = |index: &usize| matches!(self.commands[*index].0, Command::Rare) && !self.rare.contains(index);
+        if let Some(first) = (branch.unwrap_or(0)..self.commands.len()).find(is_own) {
+            self.rare.extend((first..self.commands.len()).chain(branch.filter(|branch| branch + 1 == first)));
+        }
     }
 
     /// Lets the jump at this index go to the next command that is added.

@@ -38,10 +38,15 @@ pub struct Operation {
     pub writes: bool,
     /// Whether its answer tells something about the data.
     pub observes: bool,
-    /// What a session of a scenario file has sent. Empty for other operations.
+    /// The kind of call, like `cas`.
     #[serde(skip)]
-    pub(super) sql: String,
-    /// The same with its details, unless it is of the final phase.
+    pub(super) function: String,
+    #[serde(skip)]
+    pub(super) error: Option<String>,
+    /// Whether the server does not know the request at all.
+    #[serde(skip)]
+    pub(super) is_unsupported: bool,
+    /// What a session of a scenario file has sent, unless it is of the final phase.
     #[serde(skip)]
     pub(super) statement: Option<Statement>,
 }
@@ -130,15 +135,17 @@ impl Operation {
             text: parts.into_iter().flatten().collect::<Vec<_>>().join(" ").replace(char::is_control, " "),
             is_final: fields["final?"] == true,
             writes,
-            sql: value.filter(|_| function == "sql").map(plain).unwrap_or_default(),
+            error: field(&["error"]).map(|error| shortened(&plain(error))),
+            is_unsupported: fields["unsupported?"] == true,
             statement: fields.get("statement").and_then(|statement| Statement::deserialize(statement).ok()),
             observes: steps.iter().any(|step| !BLIND_WRITES.contains(step)),
+            function,
         }
     }
 
     fn complete(&mut self, end: Self) {
         let (node, is_final) = (end.node.or(self.node), end.is_final || self.is_final);
-        *self = Self { first_line: self.first_line, node, is_final, sql: std::mem::take(&mut self.sql), ..end };
+        *self = Self { first_line: self.first_line, node, is_final, ..end };
     }
 
     /// As a line of evidence.

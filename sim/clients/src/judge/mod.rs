@@ -2,6 +2,7 @@
 //!
 //! Each search has a budget of steps, and not of time, so a verdict does not depend on the machine.
 
+mod account;
 mod lines;
 mod objects;
 mod rules;
@@ -10,13 +11,16 @@ mod tests;
 mod transactions;
 mod workloads;
 
+use std::sync::Arc;
+
 use checkers::formats::{self, Format, ModelName, Pairs, ReadOptions, Reading};
 use checkers::history::{HistoryError, Outcome};
 use checkers::transactions::Level;
 use checkers::workloads::{Anomaly, Options as Rules, Workload as Counted};
 use scenarios::file::interleaving::Interleaving;
-use scenarios::file::{Coverage, quoted, suggest};
+use scenarios::file::{ScenarioFile, quoted, suggest};
 use serde::Serialize;
+use sim_core::account::{Account, ItemKind, WRITES};
 
 use self::lines::Lines;
 pub use self::lines::Operation;
@@ -41,11 +45,7 @@ enum Checker {
     Linearizability(Option<ModelName>),
     Isolation(Level),
     Workload(Counted, Rules),
-    /// Those of a scenario file, with the lines of its scripts that write, or with its workers.
-    Rules {
-        writing_lines: Vec<String>,
-        least_scripts: usize,
-    },
+    Rules(Arc<ScenarioFile>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -61,6 +61,10 @@ pub struct Judgement {
     pub other_checks: Vec<(&'static str, u64)>,
     /// What a pass does not tell, in one sentence each.
     pub left_out: Vec<String>,
+    /// What the clients have exercised. The caller judges whether that is enough.
+    pub account: Account,
+    /// Whether the server could not tell its commits, so that the account may lack unchecked states.
+    pub is_blind: bool,
     /// The statements of a scenario file. Their times count from the start of its client.
     #[serde(skip)]
     pub interleaving: Interleaving,
@@ -146,29 +150,16 @@ impl Judge {
                 Checker::Workload(Counted::Set, rules)
             }
             (Workload::Set, _) => return instead("durable or linearizable"),
-            (Workload::Sql, Promise::Invariants) => Checker::Rules {
-                writing_lines: client
-                    .scenario
-                    .iter()
-                    .flat_map(|file| {
-                        let workers =
-                            file.workers().iter().map(|worker| format!("the worker {}", quoted(&worker.name)));
-                        file.writes().iter().cloned().chain(workers)
-                    })
-                    .collect(),
-                least_scripts: match (&client.scenario, &client.story) {
-                    (Some(file), _) if !file.workers().is_empty() => 0,
-                    // A shrunk story has few, and a repair may refuse all but one of them.
-                    (_, Some(story)) => (story.turns.len() / 4).clamp(1, MIN_WRITES),
-                    _ => MIN_WRITES,
-                },
-            },
+            (Workload::Sql, Promise::Invariants) if let Some(file) = &client.scenario => {
+                Checker::Rules(Arc::clone(file))
+            }
             (Workload::Sql, _) => return instead("invariants, and choose the level with `isolation`"),
         });
         let keys = client.scenario.iter().flat_map(|file| file.simulated_keys());
         judge.left_out.extend(keys.filter_map(|key| match (client.has_own_server(), key) {
+            // The account has the faults.
+            (_, "[[fault]]") | (true, "duration" | "faults") => None,
             (false, _) => Some(format!("`{key}` of the SQL scenario: the file of the cluster decides")),
-            (true, "duration" | "faults") => None,
             (true, _) => Some(format!("`{key}` of the file: PostgreSQL is one node, and only its connections fail")),
         }));
         Ok(judge)
@@ -186,9 +177,6 @@ impl Judge {
                 Some("stale reads: the promise allows them")
             }
             Checker::Workload(Counted::Set, _) => Some("the order of concurrent additions: only stale reads are found"),
-            Checker::Rules { .. } => Some(
-                "a state between two commits that are under way together: a client queries the invariants after each answer",
-            ),
             _ => None,
         };
         Self { checker, left_out: left_out.into_iter().map(String::from).collect() }
@@ -203,14 +191,22 @@ impl Judge {
         let mut other_checks = Vec::new();
         let mut left_out = self.left_out.clone();
         let interleaving = Interleaving::of(lines.operations.iter().filter_map(|it| it.statement.clone()));
+        let account = if let Checker::Rules(file) = &self.checker {
+            rules::mark_commits(&mut lines);
+            account::of_file(file, &lines)
+        } else {
+            account::of_calls(&lines.operations)
+        };
         let (verdict, comparisons) = match &self.checker {
             _ if lines.operations.is_empty() => (Verdict::Vacuous("the history has no operation".to_owned()), 0),
             Checker::Linearizability(model) => objects::check(read(history, None)?, *model, &lines, &mut other_checks)?,
             Checker::Isolation(level) => transactions::check(read(history, None)?, *level, &lines)?,
             Checker::Workload(workload, rules) => workloads::check(read(history, Some(*workload))?, rules, &lines)?,
-            Checker::Rules { least_scripts, .. } => {
-                rules::mark_commits(&mut lines.operations);
-                rules::check(&lines, &interleaving, *least_scripts)
+            Checker::Rules(file) => {
+                let verdict = rules::verdict(&lines, &interleaving);
+                // The exit code of each worker is a rule too.
+                let workers = file.workers().iter().map(|worker| u64::from(worker.count)).sum::<u64>();
+                (verdict.clone(), account.checks() + workers + u64::from(matches!(verdict, Verdict::Violated(_))))
             }
         };
         let acknowledged = || lines.operations.iter().filter(|operation| operation.outcome == Outcome::Ok);
@@ -218,28 +214,22 @@ impl Judge {
             left_out.push("lost writes that no later read contradicts: the history has no final read".to_owned());
         }
         let writes = acknowledged().filter(|operation| operation.writes && !operation.is_final).count();
-        if let Checker::Rules { writing_lines, .. } = &self.checker
-            && !writing_lines.is_empty()
-        {
-            other_checks.push((Coverage::WRITES, writes as u64));
-            if writes == 0 {
-                left_out.push(format!("the writes at {}: none has committed", writing_lines.join(", ")));
-            }
+        if account.items().any(|(item, _)| item.kind == ItemKind::Write) {
+            other_checks.push((WRITES, writes as u64));
         }
         // The writes of a scenario file can be in a rare branch, so only a whole sweep needs one.
-        let needs_writes = !matches!(self.checker, Checker::Rules { .. });
+        let needs_writes = !matches!(self.checker, Checker::Rules(_));
         // Workers without invariants read nothing if each loses its first statement. Their exit codes have been judged all the same.
         let is_observed = acknowledged().any(|it| it.observes)
             || interleaving.statements().any(|it| it.origin.is_worker && it.is_lost());
         let verdict = match verdict {
-            Verdict::Pass if needs_writes && writes < MIN_WRITES => {
-                too_few("acknowledged writes", writes, MIN_WRITES, &lines)
-            }
+            Verdict::Pass if needs_writes && writes < MIN_WRITES => too_few_writes(writes, &lines),
             Verdict::Pass if comparisons == 0 || !is_observed => {
                 Verdict::Vacuous("nothing was read that could show a violation".to_owned())
             }
             verdict => verdict,
         };
+        let is_blind = lines.rulings.iter().any(|ruling| matches!(ruling, Ruling::Blind));
         let told = lines
             .rulings
             .into_iter()
@@ -253,6 +243,8 @@ impl Judge {
             comparisons,
             other_checks,
             left_out,
+            account,
+            is_blind,
         })
     }
 }
@@ -263,7 +255,7 @@ impl Checker {
             Self::Linearizability(_) => objects::NAME,
             Self::Isolation(_) => transactions::NAME,
             Self::Workload(workload, _) => workload.name(),
-            Self::Rules { .. } => "invariants",
+            Self::Rules(_) => "invariants",
         }
     }
 }
@@ -292,8 +284,8 @@ fn misfit(reading: &Reading) -> HistoryError {
     HistoryError { line: 1, reason }
 }
 
-fn too_few(what: &str, count: usize, least: usize, lines: &Lines) -> Verdict {
+fn too_few_writes(count: usize, lines: &Lines) -> Verdict {
     let failure = lines.operations.iter().rfind(|operation| operation.outcome != Outcome::Ok);
     let hint = failure.map_or_else(String::new, |operation| format!("; the last failure: {}", operation.text));
-    Verdict::Vacuous(format!("a test needs {least} {what}, and this one has {count}{hint}"))
+    Verdict::Vacuous(format!("a test needs {MIN_WRITES} acknowledged writes, and this one has {count}{hint}"))
 }

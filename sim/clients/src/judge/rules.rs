@@ -1,32 +1,17 @@
 //! The rules of a scenario file. The client has evaluated them, so this only sums up its rulings, and finds its commits.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use checkers::history::Outcome;
 use scenarios::file::interleaving::{Interleaving, Transaction as Interleaved};
 
 use super::{Lines, Operation, Symptom, Verdict};
-use crate::history::Ruling;
-use crate::sql::WATCHER;
-use crate::sql::commits::Transaction;
-
-/// The run is vacuous unless `least_scripts` have run to their end.
-pub(super) fn check(lines: &Lines, run: &Interleaving, least_scripts: usize) -> (Verdict, u64) {
-    let counts = lines.rulings.iter().map(|ruling| match ruling {
-        Ruling::Held(count) => *count,
-        Ruling::Broken { .. } => 1,
-        Ruling::Completed(_) | Ruling::Vacuous(_) | Ruling::Told(_) => 0,
-    });
-    (verdict(lines, run, least_scripts), counts.fold(0, u64::saturating_add))
-}
+use crate::history::{Look, Ruling};
 
 /// The first objection counts: if the scripts did not run, a final invariant may be broken for that reason alone.
-fn verdict(lines: &Lines, run: &Interleaving, least_scripts: usize) -> Verdict {
-    let mut completed = 0;
+pub(super) fn verdict(lines: &Lines, run: &Interleaving) -> Verdict {
     for ruling in &lines.rulings {
         match ruling {
-            Ruling::Completed(count) => completed = *count,
-            Ruling::Held(_) | Ruling::Told(_) => {}
+            Ruling::Scripts(_) | Ruling::Looked(_) | Ruling::Blind | Ruling::Settled | Ruling::Told(_) => {}
             Ruling::Vacuous(why) => return Verdict::Vacuous(why.clone()),
             Ruling::Broken { process, name, message, evidence, serials, after } => {
                 let is_suspect =
@@ -47,23 +32,16 @@ fn verdict(lines: &Lines, run: &Interleaving, least_scripts: usize) -> Verdict {
             }
         }
     }
-    if completed < least_scripts {
-        super::too_few("completed scripts", completed, least_scripts, lines)
-    } else {
-        Verdict::Pass
-    }
+    Verdict::Pass
 }
 
-/// Lets only those operations count as writes that commit a write of a script.
-pub(super) fn mark_commits(operations: &mut [Operation]) {
-    let watcher = WATCHER.to_string();
-    let mut transactions: BTreeMap<&str, Transaction> = BTreeMap::new();
-    for operation in operations {
-        let is_of_script = !operation.is_final && operation.client != watcher;
-        operation.writes = is_of_script && transactions.entry(&operation.client).or_default().follow(&operation.sql);
-        // A script ends at its first error, and rolls back.
-        if operation.outcome != Outcome::Ok {
-            transactions.remove(operation.client.as_str());
-        }
+/// Lets only those operations count as writes after which the watcher has found a commit.
+pub(super) fn mark_commits(Lines { operations, rulings }: &mut Lines) {
+    let writer = |ruling: &Ruling| {
+        if let Ruling::Looked(Look { after, has_written: true, .. }) = ruling { *after } else { None }
+    };
+    let writers: BTreeSet<(u64, u64)> = rulings.iter().filter_map(writer).collect();
+    for Operation { statement, writes, .. } in operations {
+        *writes = statement.as_ref().is_some_and(|it| writers.contains(&(it.connection, it.sent_ns)));
     }
 }

@@ -163,35 +163,23 @@ fn a_set_that_returns_an_element_twice_is_not_linearizable() {
     assert!(verdict(&judge, history).starts_with("not-linearizable"));
 }
 
-/// Judges the statements of one session, which all succeed, and then the rulings.
-fn judge_sql(process: u32, script: &str, rulings: &[Value]) -> Judgement {
-    let call =
-        |sql| ["invoke", "ok"].map(|phase| json!({ "type": phase, "process": process, "f": "sql", "value": sql }));
-    let rulings = rulings.iter().map(|ruling| json!({ "ruling": ruling }));
-    let lines: Vec<String> = script.split("; ").flat_map(call).chain(rulings).map(|line| line.to_string()).collect();
-    let judge = Judge::with(Checker::Rules { writing_lines: vec!["a.toml:9".to_owned()], least_scripts: 3 });
-    judge.check(lines.join("\n").as_bytes()).unwrap()
-}
-
 #[test]
-fn only_committed_writes_of_scripts_count() {
-    for (script, writes) in [
-        ("BEGIN; SELECT count(*) FROM t; SELECT n FROM t FOR UPDATE; COMMIT", 0),
-        ("BEGIN; DELETE FROM t; ROLLBACK; SELECT 1", 0),
-        ("BEGIN; DELETE FROM t; DELETE FROM u; COMMIT; SELECT 1", 1),
-        ("DELETE FROM t; SELECT book(1)", 2),
-    ] {
-        let judgement = judge_sql(1, script, &[json!({ "completed": 3 }), json!({ "held": 1 })]);
-        assert_eq!(judgement.verdict, Verdict::Pass, "{script}");
-        assert_eq!(judgement.other_checks, [("your writes", writes)], "{script}");
-        assert_eq!(judgement.left_out.concat().contains("a.toml:9"), writes == 0, "{script}");
-    }
-}
-
-#[test]
-fn the_evaluations_of_a_broken_invariant_count() {
-    let broken = json!({ "broken": { "process": 0, "name": "a", "message": "", "evidence": [] } });
-    assert_eq!(judge_sql(0, "SELECT 1; SELECT 1", &[broken, json!({ "held": 5 })]).comparisons, 6);
+fn each_committed_state_is_checked_or_counted() {
+    let text = "[[transaction]]\nname = 'go'\nscript = 'SELECT 1'\n[[invariant]]\nname = 'a'\nnever = 'SELECT 1'";
+    let file = ScenarioFile::read_for_server("a.toml", text.as_bytes(), &|_| Err(String::new())).unwrap();
+    let judge = Judge::with(Checker::Rules(file.into()));
+    let look = |commits: u64, held: Value, missed: Value| json!({ "ruling": { "looked": { "commits": commits, "held": held, "missed": missed, "has_written": false } } });
+    let lines = [
+        json!({ "type": "ok", "process": 1, "f": "sql", "value": "SELECT 1" }),
+        look(0, json!([["a", 0]]), json!([])),
+        look(2, json!([["a", 2]]), json!([])),
+        look(2, json!([["a", 2]]), json!([])),
+        look(4, json!([]), json!([["a", "locked"]])),
+        json!({ "ruling": "settled" }),
+    ];
+    let judgement = judge.check(lines.map(|line| line.to_string()).join("\n").as_bytes()).unwrap();
+    assert_eq!((judgement.verdict, judgement.comparisons), (Verdict::Pass, 3));
+    assert_eq!(judgement.account.gaps(), [r#"the invariant "a" was not checked on 2 of 5 committed states: locked"#]);
 }
 
 #[test]
@@ -200,8 +188,7 @@ fn a_level_is_drawn_only_for_a_scenario_file_that_names_none() {
     let mut client = client("postgres", "bank", "invariants", json!({})).unwrap();
     assert_eq!(client.with_drawn_isolation(Snapshot), None);
     let text = b"[[transaction]]\nname = 'go'\nscript = 'SELECT 1'";
-    client.scenario =
-        Some(scenarios::file::ScenarioFile::read("a.toml", text, &|_| Err(String::new())).unwrap().into());
+    client.scenario = Some(ScenarioFile::read("a.toml", text, &|_| Err(String::new())).unwrap().into());
     assert_eq!(client.isolation_level(), Some(Serializable), "as in old traces");
     let drawn = client.with_drawn_isolation(Snapshot).unwrap();
     assert_eq!(drawn.isolation_level(), Some(Snapshot));

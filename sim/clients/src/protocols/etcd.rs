@@ -34,6 +34,9 @@ impl Etcd {
             http::post(&mut self.wire, self.address, &format!("/v3/kv/{method}"), &request.to_string())?;
         match serde_json::from_slice::<Value>(&body) {
             Ok(response) if status == 200 && response["header"].is_object() => Ok(response),
+            _ if [404, 501].contains(&status) => {
+                Err(Failure::Unsupported(format!("HTTP {status} for /v3/kv/{method}")))
+            }
             Ok(ref response) if let Some(message) = response["message"].as_str() => {
                 Err(Failure::Unknown(message.to_owned()))
             }

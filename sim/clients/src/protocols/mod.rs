@@ -52,6 +52,9 @@ pub(crate) enum Failure {
     /// The call has no effect, and the connection must be closed.
     #[error("{0}")]
     Unavailable(String),
+    /// The same, because the server does not know the request. No fault explains that.
+    #[error("{0}")]
+    Unsupported(String),
     /// The call may take effect, and the connection must be closed.
     #[error("{0}")]
     Unknown(String),

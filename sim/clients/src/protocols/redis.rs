@@ -63,6 +63,7 @@ impl Redis {
             Reply::Error(message) if message.split(' ').next().is_some_and(|code| REJECTIONS.contains(&code)) => {
                 Err(Failure::Unavailable(message))
             }
+            Reply::Error(message) if is_unsupported(&message) => Err(Failure::Unsupported(message)),
             Reply::Error(message) => Err(Failure::Unknown(message)),
             reply => Ok(reply),
         }
@@ -108,7 +109,10 @@ impl Redis {
         match self.read_result() {
             Ok(Reply::Nil) => Err(Failure::Refused(CONFLICT.to_owned())),
             Ok(Reply::Array(results)) if results.len() != commands.len() => Err(unexpected(&results).into()),
-            Err(Failure::Unavailable(abort)) => Err(Failure::Unavailable(cause.unwrap_or(abort))),
+            Err(Failure::Unavailable(abort)) => Err(match cause {
+                Some(cause) if is_unsupported(&cause) => Failure::Unsupported(cause),
+                cause => Failure::Unavailable(cause.unwrap_or(abort)),
+            }),
             result => Ok(result?.into_texts()?),
         }
     }
@@ -162,6 +166,10 @@ impl Store for Redis {
     fn elements(&mut self) -> Result<Vec<String>, Failure> {
         Ok(self.query(&command("SMEMBERS", [SET]))?.into_iter().map(Option::unwrap_or_default).collect())
     }
+}
+
+fn is_unsupported(error: &str) -> bool {
+    ["ERR unknown command", "NOPERM"].iter().any(|start| error.starts_with(start))
 }
 
 fn name(key: u64) -> String {

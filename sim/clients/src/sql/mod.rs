@@ -7,10 +7,13 @@
 //! | `story` | says which script or worker begins when, how long its statements are held, and where its connection is lost |
 //! | `scripts`, `plain` | run the scripts, through the trait `Client` of the crate `scenarios` |
 //! | `relay`, `tap` | pass on and read the connections of workers, which are other programs |
-//! | `commits` | finds the statements that commit a write |
-//! | `watcher` | queries the invariants after these, and finds waits for locks |
+//! | `cuts` | guesses which statements will commit a write |
+//! | `commits`, `invariants` | ask the server what has committed, and query the invariants on each new state |
+//! | `watcher` | does that after the answers of all sessions, and finds their waits for locks |
 
-pub(crate) mod commits;
+mod commits;
+mod cuts;
+mod invariants;
 mod plain;
 mod relay;
 mod scripts;
@@ -27,7 +30,9 @@ use std::time::Instant;
 use commands::files;
 use scenarios::file::interleaving::Origin;
 use scenarios::file::{Application, Mistake, Objection, ObjectionKind, ScenarioFile, real};
+use sim_core::account::Account;
 
+use self::commits::Ended;
 use self::plain::Plain;
 pub use self::relay::port_of;
 use self::watcher::Watcher;
@@ -40,7 +45,7 @@ use crate::protocols::postgres::Postgres;
 use crate::session::Session;
 
 /// The session that evaluates the invariants during the work. The clients of a scenario count from 1.
-pub(crate) const WATCHER: u32 = 0;
+const WATCHER: u32 = 0;
 
 /// Reads a scenario file, and the files that it names. Orrery must know all its SQL.
 pub fn read_scenario(path: &Path) -> Result<Arc<ScenarioFile>, Error> {
@@ -111,14 +116,16 @@ fn work(job: &Job, file: &ScenarioFile) -> Result<(), Stop> {
     let watcher = Watcher::new(job, file.application());
     if !file.workers().is_empty() {
         return watcher.during(|| {
-            watcher.check(None);
+            watcher.check(None, Ended::InDoubt);
             relay::serve(job, story, &watcher)
         });
     }
-    watcher.check(None);
+    watcher.check(None, Ended::InDoubt);
     let all = watcher.during(|| scripts::run(job, file.application(), story, &watcher))?;
-    Ruling::Completed(all.stats().ok as usize).print();
-    report(real::judge_scripts(&all), None, None);
+    let account = file.application().account(&all);
+    let judged = real::judge_scripts(file.application(), &all, &account);
+    Ruling::Scripts(account).print();
+    judged.unwrap_or_else(|objection| report(objection, None, None));
     let told = real::told(&all);
     files::write(&told_path(job), told.as_bytes()).map_err(|error| Stop::Mistake(with_cause(&error)))?;
     Ruling::Told(told).print();
@@ -136,24 +143,24 @@ fn judge(job: &Job, file: &ScenarioFile) -> Result<(), Stop> {
     }
     let began = Instant::now();
     let mut client = Plain::new(session, began, began + job.patience);
-    let judged = complete(real::judge_invariants(file.application(), &mut client, &String::from_utf8_lossy(&told)));
-    let judged = judged.ok_or_else(|| client.session.give_up("the query of an invariant"))?;
-    // The exit code of each worker is a rule too.
-    let workers = job.client.story.iter().flat_map(|story| &story.turns).filter(|_| !file.workers().is_empty());
-    report(judged.map(|count| count + workers.count() as u64), Some(id), None);
+    let (told, mut account) = (String::from_utf8_lossy(&told), Account::default());
+    let judged = complete(real::judge_invariants(file.application(), &mut client, &told, &mut account));
+    match judged.ok_or_else(|| client.session.give_up("the query of an invariant"))? {
+        Ok(()) => Ruling::Settled.print(),
+        Err(objection) => report(objection, Some(id), None),
+    }
     Ok(())
 }
 
 /// `process` has evaluated invariants, `after` a commit.
-fn report(judged: Result<u64, Objection>, process: Option<u32>, after: Option<&Origin>) {
-    let ruling = match judged {
-        Ok(count) => Ruling::Held(count),
-        Err(Objection { kind: ObjectionKind::Vacuous, message, evidence, .. }) => {
-            Ruling::Vacuous([vec![message], evidence].concat().join("; "))
-        }
-        Err(Objection { name, message, evidence, serials, .. }) => {
-            Ruling::Broken { process, name, message, evidence, serials, after: after.cloned() }
-        }
+fn report(
+    Objection { kind, name, message, evidence, serials, .. }: Objection,
+    process: Option<u32>,
+    after: Option<&Origin>,
+) {
+    let ruling = match kind {
+        ObjectionKind::Vacuous => Ruling::Vacuous([vec![message], evidence].concat().join("; ")),
+        _ => Ruling::Broken { process, name, message, evidence, serials, after: after.cloned() },
     };
     ruling.print();
 }

@@ -35,7 +35,7 @@ impl<'a> Plain<'a> {
         let (result, status) = match self.session.attempt(|server| server.ask(request)) {
             Ok((result, status)) => (result.map_err(scenarios::Failure::Failed), status),
             Err(Failure::Unknown(reason)) => (Err(scenarios::Failure::Unknown { reason }), Status::Idle),
-            Err(Failure::Refused(why) | Failure::Unavailable(why)) => {
+            Err(Failure::Refused(why) | Failure::Unavailable(why) | Failure::Unsupported(why)) => {
                 (Err(scenarios::Failure::Failed(sql::Error::new(SqlState::CONNECTION_FAILURE, why))), Status::Idle)
             }
         };

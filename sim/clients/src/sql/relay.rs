@@ -15,7 +15,8 @@ use engine_postgres::message::{Backend, Frontend, Greeting, Status};
 use scenarios::Failure;
 use scenarios::file::interleaving::{Origin, Reply, Statement};
 
-use super::commits::{Transaction, is_committed};
+use super::commits::{Ended, Transaction};
+use super::cuts::Forecast;
 use super::story::{Progress, Story};
 use super::tap::{Answered, Tap};
 use super::watcher::{Watcher, lock};
@@ -75,7 +76,13 @@ fn relay(job: &Job, watcher: &Watcher<'_>, worker: &Worker<'_>, program: TcpStre
     let (server, mut bytes) = (TcpStream::connect((job.nodes[0], job.client.port()))?, BytesMut::new());
     greeting.encode(&mut bytes);
     (&server).write_all(&bytes)?;
-    let state = State { tap: Tap::new(), transaction: Transaction::default(), part: None, running: None };
+    let state = State {
+        tap: Tap::new(),
+        forecast: Forecast::default(),
+        transaction: Transaction::default(),
+        part: None,
+        running: None,
+    };
     let event = Event { process: id, node: 1, function: "sql", key: None, is_final: false };
     let connection = Connection { watcher, worker, event, program, server, state: Mutex::new(state) };
     std::thread::scope(|scope| {
@@ -95,6 +102,7 @@ struct Connection<'a, 'job, 'story> {
 
 struct State {
     tap: Tap,
+    forecast: Forecast,
     transaction: Transaction,
     /// `None` after a commit, until the next statement.
     part: Option<u32>,
@@ -103,7 +111,6 @@ struct State {
 
 struct Running {
     statement: Statement,
-    commits: bool,
     /// Whether the program must not get the answer.
     is_cut: bool,
 }
@@ -121,11 +128,11 @@ impl Connection<'_, '_, '_> {
                     _ => is_call && state.tap.complete_request(),
                 };
                 let Some(sql) = state.tap.current().filter(|_| is_due) else { continue };
-                let commits = state.transaction.follow(&sql);
+                let commits = state.forecast.follow(&sql);
                 drop(state);
                 let (hold_us, cut) = lock(&self.worker.progress).next(commits);
                 std::thread::sleep(Duration::from_micros(hold_us));
-                self.begin(&mut lock(&self.state), &sql, commits, cut.is_some());
+                self.begin(&mut lock(&self.state), &sql, cut.is_some());
                 if cut.is_some_and(|cut| !cut.is_after) {
                     return Ok(());
                 }
@@ -146,15 +153,17 @@ impl Connection<'_, '_, '_> {
                 bytes.extend_from_slice(if is_cut { &[] } else { &message });
                 let decoded = Backend::decode(&mut message).ok().flatten();
                 let Some(answered) = decoded.and_then(|message| state.tap.receive(message)) else { continue };
-                let committer = self.end(&mut state, Some(answered));
+                let ended = self.end(&mut state, Some(answered));
                 // A request that was sent early is neither held nor cut.
                 if let Some(sql) = state.tap.current().filter(|_| !is_cut) {
-                    let commits = state.transaction.follow(&sql);
-                    self.begin(&mut state, &sql, commits, false);
+                    state.forecast.follow(&sql);
+                    self.begin(&mut state, &sql, false);
                 }
                 drop(state);
-                if let Some(origin) = committer {
-                    self.watcher.check(Some(&origin));
+                if let Some((statement, ended)) = ended
+                    && self.watcher.check(Some(&statement), ended)
+                {
+                    lock(&self.state).part.take_if(|part| *part == statement.origin.part);
                 }
                 if is_cut {
                     return Ok(());
@@ -164,32 +173,32 @@ impl Connection<'_, '_, '_> {
         }
     }
 
-    fn begin(&self, state: &mut State, sql: &str, commits: bool, is_cut: bool) {
+    fn begin(&self, state: &mut State, sql: &str, is_cut: bool) {
         let (turn, mut origin) = (lock(&self.worker.progress).turn, Origin::default());
         (origin.client, origin.serial, origin.is_worker) = (turn.session.into(), turn.call.serial, true);
         origin.name.clone_from(&turn.call.name);
         origin.part = *state.part.get_or_insert_with(|| self.worker.parts.fetch_add(1, Ordering::Relaxed));
         let statement = Statement::new(origin, self.event.process.into(), sql, self.watcher.now_ns());
         self.watcher.begin(&self.event, &statement, state.tap.process);
-        state.running = Some(Running { statement, commits, is_cut });
+        state.running = Some(Running { statement, is_cut });
     }
 
-    /// Ends the running statement, with or without the server's answer. Returns its origin if it has committed a write.
-    fn end(&self, state: &mut State, answered: Option<Answered>) -> Option<Origin> {
-        let Running { mut statement, commits, is_cut } = state.running.take()?;
-        let has_committed = commits && answered.as_ref().is_some_and(|answered| is_committed(&answered.result));
-        let (result, is_in_transaction) = match answered.filter(|_| !is_cut) {
-            Some(Answered { result, status }) => (result.map_err(Failure::Failed), status != Status::Idle),
-            None => (Err(Failure::Unknown { reason: "the connection is lost".to_owned() }), false),
-        };
+    /// Ends the running statement, with or without the server's answer.
+    fn end(&self, state: &mut State, answered: Option<Answered>) -> Option<(Statement, Ended)> {
+        let Running { mut statement, is_cut } = state.running.take()?;
+        let lost = || (Err(Failure::Unknown { reason: "the connection is lost".to_owned() }), false);
+        let answer = answered.map_or_else(lost, |it| (it.result.map_err(Failure::Failed), it.status != Status::Idle));
+        let ended = state.transaction.follow(&answer.0, answer.1);
+        let (result, is_in_transaction) = if is_cut { lost() } else { answer };
         statement.reply = Some(Reply::new(self.watcher.now_ns(), &result, is_in_transaction));
+        let has_committed = matches!(ended, Ended::Committed | Ended::Written);
         statement.unseen_commit_ns = (is_cut && has_committed).then(|| self.watcher.now_ns());
         self.watcher.end(&self.event, &mut statement);
         if !is_in_transaction {
-            state.transaction = Transaction::default();
+            state.forecast = Forecast::default();
         }
-        state.part.take_if(|_| has_committed);
-        has_committed.then_some(statement.origin)
+        state.part.take_if(|_| ended == Ended::Written);
+        Some((statement, ended))
     }
 
     /// When one direction ends, the other one does too.

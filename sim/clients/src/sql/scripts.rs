@@ -7,8 +7,9 @@ use scenarios::file::interleaving::{Origin, Reply, Statement};
 use scenarios::file::{Application, real};
 use scenarios::{Answer, Client, Executed, Failure, Recorder};
 
-use super::commits::{Transaction, is_committed};
+use super::commits::{Ended, Transaction};
 use super::complete;
+use super::cuts::Forecast;
 use super::plain::Plain;
 use super::story::{Progress, Story, Turn};
 use super::watcher::Watcher;
@@ -30,7 +31,14 @@ pub(super) fn run(
         let id = sessions[number as usize];
         let mut plain = Plain::new(Session::new(job, id, Postgres::open), watcher.began(), deadline);
         plain.session.connect(deadline);
-        let mut driver = Driver { plain, watcher, progress: None, attempts: 0, transaction: Transaction::default() };
+        let mut driver = Driver {
+            plain,
+            watcher,
+            progress: None,
+            attempts: 0,
+            forecast: Forecast::default(),
+            transaction: Transaction::default(),
+        };
         let (mut recorder, mut turns) = (Recorder::new(), story.turns.iter().filter(|turn| turn.session == id));
         complete(real::run_scripts(application, &mut driver, &mut recorder, |driver| {
             let turn = turns.next().filter(|_| !watcher.is_broken())?;
@@ -53,6 +61,7 @@ struct Driver<'a, 'job> {
     progress: Option<Progress<'a>>,
     /// Of the present turn.
     attempts: u32,
+    forecast: Forecast,
     transaction: Transaction,
 }
 
@@ -90,7 +99,7 @@ impl Client for Driver<'_, '_> {
     }
 
     async fn send(&mut self, sql: &str) -> Answer {
-        let commits = self.transaction.follow(sql);
+        let commits = self.forecast.follow(sql);
         let progress = self.progress.as_mut().expect("a turn has begun");
         let ((hold_us, cut), call) = (progress.next(commits), &progress.turn.call);
         std::thread::sleep(Duration::from_micros(hold_us));
@@ -103,22 +112,20 @@ impl Client for Driver<'_, '_> {
         self.watcher.begin(&event, &statement, self.plain.session.connection().map_or(0, Postgres::process));
         let lost = || Answer::new(Err(Failure::Unknown { reason: "the connection is lost".to_owned() }));
         let mut answer = if cut.is_none_or(|cut| cut.is_after) { self.plain.send(sql).await } else { lost() };
-        let has_committed = commits && is_committed(&answer.result);
+        let ended = self.transaction.follow(&answer.result, answer.is_in_transaction == Some(true));
         if cut.is_some() {
             self.plain.session.leave();
             answer = lost();
-            statement.unseen_commit_ns = has_committed.then(|| self.plain.now());
+            statement.unseen_commit_ns = matches!(ended, Ended::Committed | Ended::Written).then(|| self.plain.now());
         }
         let is_in_transaction = answer.is_in_transaction == Some(true);
         statement.reply = Some(Reply::new(self.plain.now(), &answer.result, is_in_transaction));
         self.watcher.end(&event, &mut statement);
 
         if !is_in_transaction {
-            self.transaction = Transaction::default();
+            (self.forecast, self.transaction) = Default::default();
         }
-        if has_committed {
-            self.watcher.check(Some(&statement.origin));
-        }
+        self.watcher.check(Some(&statement), ended);
         answer
     }
 }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use engine::sql::Error;
 use engine_postgres::message::{Backend, Bind, ColumnDescription, Frontend, Status, Target, decode_value};
+use postgres_types::{Kind, Type};
 use scenarios::Rows;
 
 pub(super) struct Tap {
@@ -27,6 +28,9 @@ pub(super) struct Tap {
 #[derive(Default)]
 struct Prepared {
     sql: String,
+    /// The types that the program has declared, with 0 for a parameter that it has left to the server.
+    declared: Vec<u32>,
+    /// The same, or those that the server has described.
     oids: Vec<u32>,
     /// A program may ask for them only once.
     columns: Vec<ColumnDescription>,
@@ -87,7 +91,7 @@ impl Tap {
             Frontend::Sync => return self.complete_request(),
             Frontend::Parse { name, sql, oids } => {
                 let sql = String::from_utf8_lossy(&sql).into_owned();
-                self.prepared.insert(name, Prepared { sql, oids, columns: Vec::new() });
+                self.prepared.insert(name, Prepared { sql, declared: oids.clone(), oids, columns: Vec::new() });
             }
             Frontend::Bind(bind) => {
                 let sql = self.prepared.get(&bind.statement).map(|prepared| with_values(prepared, &bind));
@@ -171,18 +175,40 @@ fn text(bytes: &Bytes, oid: u32, formats: &[i16], place: usize) -> String {
     decode_value(oid, true, bytes).map_or_else(hexadecimal, |value| value.to_string())
 }
 
-/// Replaces `$1` and so on by literals, except within quotes and comments.
-fn with_values(Prepared { sql, oids, .. }: &Prepared, bind: &Bind) -> String {
-    let literal = |place: usize| {
-        let Some(bytes) = bind.params.get(place)? else { return Some("NULL".to_owned()) };
-        let text = text(bytes, oids.get(place).copied().unwrap_or(0), &bind.param_formats, place);
-        Some(format!("'{}'", text.replace('\'', "''")))
+/// The name of a built-in type for a cast. Without quotes, SQL would read `bit` and `char` as types of length 1.
+fn type_name(oid: u32) -> Option<String> {
+    let of_element =
+        |it: &Type| if [Type::BIT, Type::CHAR].contains(it) { format!("\"{it}\"") } else { it.to_string() };
+    let known = Type::from_oid(oid)?;
+    match known.kind() {
+        Kind::Array(element) => Some(of_element(element) + "[]"),
+        Kind::Pseudo => None,
+        _ => Some(of_element(&known)).filter(|_| known != Type::UNKNOWN),
+    }
+}
+
+/// Replaces `$1` and so on by literals, except within quotes and comments. A literal keeps the type that was declared for it.
+fn with_values(Prepared { sql, declared, oids, .. }: &Prepared, bind: &Bind) -> String {
+    let literal = |place: usize, rest: &str| {
+        let value = bind.params.get(place)?.as_ref().map_or_else(
+            || "NULL".to_owned(),
+            |bytes| {
+                let text = text(bytes, oids.get(place).copied().unwrap_or(0), &bind.param_formats, place);
+                format!("'{}'", text.replace('\'', "''"))
+            },
+        );
+        let Some(name) = declared.get(place).copied().and_then(type_name) else { return Some(value) };
+        // A subscript or a field would become a part of the type, and `FETCH FIRST $1 ROWS` takes no cast.
+        let rest = rest.trim_start();
+        let needs_parentheses =
+            rest.starts_with(['[', '.']) || rest.get(..3).is_some_and(|it| it.eq_ignore_ascii_case("row"));
+        Some(if needs_parentheses { format!("({value}::{name})") } else { format!("{value}::{name}") })
     };
     let (mut result, mut rest) = (String::new(), sql.as_str());
     while let Some(first) = rest.chars().next() {
         let length = token_length(rest).unwrap_or(first.len_utf8());
         let number = rest[..length].strip_prefix('$').and_then(|digits| digits.parse::<usize>().ok());
-        match number.and_then(|number| literal(number.checked_sub(1)?)) {
+        match number.and_then(|number| literal(number.checked_sub(1)?, &rest[length..])) {
             Some(literal) => result += &literal,
             None => result += &rest[..length],
         }
@@ -236,11 +262,11 @@ mod tests {
     #[test]
     fn values_replace_only_real_parameters() {
         let mut tap = logged_in();
-        let sql = "SELECT $1, $2, '$1', \"$1\", a$1, $q$ $1 $q$, $3 /* $1 */ -- $1";
-        tap.send(Frontend::Parse { name: String::new(), sql: sql.into(), oids: vec![0, 23] });
+        let sql = "SELECT $1, $2, '$1', \"$1\", a$1, $q$ $1 $q$, $3[1] /* $1 */ -- $1";
+        tap.send(Frontend::Parse { name: String::new(), sql: sql.into(), oids: vec![0, 23, 1561] });
         tap.send(bind("", &[Some("é's".as_bytes()), Some(&[0, 0, 1, 0]), None], &[0, 1, 0]));
         assert!(!tap.send(execute()) && tap.send(Frontend::Sync));
-        let expected = "SELECT 'é''s', '256', '$1', \"$1\", a$1, $q$ $1 $q$, NULL /* $1 */ -- $1";
+        let expected = "SELECT 'é''s', '256'::int4, '$1', \"$1\", a$1, $q$ $1 $q$, (NULL::\"bit\"[])[1] /* $1 */ -- $1";
         assert_eq!(tap.current().unwrap(), expected);
     }
 

@@ -1,4 +1,4 @@
-//! The session that looks on while the others work. It queries the invariants after each commit, and asks whom a slow statement
+//! The session that looks on while the others work. It queries the [invariants](super::invariants) after each commit, and asks whom a slow statement
 //! waits for.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,13 +7,15 @@ use std::sync::{Condvar, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use checkers::history::Outcome;
-use scenarios::file::interleaving::{Ending, Origin, Statement};
-use scenarios::file::{Application, real};
+use scenarios::file::Application;
+use scenarios::file::interleaving::{Ending, Statement};
 use scenarios::{Client as _, Rows};
 
+use super::commits::Ended;
+use super::invariants::Invariants;
 use super::plain::Plain;
 use super::{WATCHER, complete, report};
-use crate::history::Event;
+use crate::history::{Event, Look, Ruling};
 use crate::phases::Job;
 use crate::protocols::postgres::Postgres;
 use crate::session::Session;
@@ -22,10 +24,9 @@ use crate::session::Session;
 const SLOW: Duration = Duration::from_micros(400);
 
 pub(super) struct Watcher<'a> {
-    application: &'a Application,
     began: Instant,
     timeout: Duration,
-    client: Mutex<Plain<'a>>,
+    invariants: Mutex<Invariants<'a>>,
     is_broken: AtomicBool,
     calls: Mutex<Calls>,
     has_news: Condvar,
@@ -54,11 +55,11 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl<'a> Watcher<'a> {
     pub fn new(job: &'a Job, application: &'a Application) -> Self {
         let began = Instant::now();
+        let client = Plain::new(Session::new(job, WATCHER, Postgres::open_read_only), began, began);
         Self {
-            application,
             began,
             timeout: job.client.timeout(),
-            client: Mutex::new(Plain::new(Session::new(job, WATCHER, Postgres::open_read_only), began, began)),
+            invariants: Mutex::new(Invariants::new(application, client)),
             is_broken: AtomicBool::new(false),
             calls: Mutex::default(),
             has_news: Condvar::new(),
@@ -78,29 +79,35 @@ impl<'a> Watcher<'a> {
         self.is_broken.load(Ordering::Relaxed)
     }
 
-    fn client(&self) -> MutexGuard<'_, Plain<'a>> {
-        let mut client = lock(&self.client);
-        client.deadline = Instant::now() + self.timeout;
-        client
+    fn invariants(&self) -> MutexGuard<'_, Invariants<'a>> {
+        let mut invariants = lock(&self.invariants);
+        invariants.client.deadline = Instant::now() + self.timeout;
+        invariants
     }
 
-    /// Queries the invariants, unless one is broken already. `after` has just committed, and is `None` before the first turn.
-    pub fn check(&self, after: Option<&Origin>) {
-        let mut client = self.client();
-        if self.is_broken() {
-            return;
+    /// Queries the invariants if the server has a new state, unless one is broken already. `after` has just got its answer, and is
+    /// `None` before the first turn. Returns whether that statement has committed a write.
+    pub fn check(&self, after: Option<&Statement>, ended: Ended) -> bool {
+        if ended == Ended::No {
+            return false;
         }
-        // A fault can keep the watcher from connecting. It then misses this state.
-        let Some(mut judged) = complete(real::watch(self.application, &mut *client)) else { return };
-        if let Err(objection) = &mut judged {
+        let mut invariants = self.invariants();
+        let (mut look, objection) = if self.is_broken() {
+            (Look { has_written: ended == Ended::Written, ..Look::default() }, None)
+        } else {
+            invariants.look(ended)
+        };
+        look.after = after.map(|statement| (statement.connection, statement.sent_ns));
+        let has_written = look.has_written;
+        Ruling::Looked(look).print();
+        if let Some(mut objection) = objection {
             self.is_broken.store(true, Ordering::Relaxed);
             if after.is_none() {
                 objection.message += " by the setup, before any transaction";
             }
+            report(objection, Some(WATCHER), after.map(|statement| &statement.origin));
         }
-        if judged != Ok(0) {
-            report(judged, Some(WATCHER), after);
-        }
+        has_written
     }
 
     /// Prints that a statement is sent to this process of the server, and begins to watch it.
@@ -164,7 +171,7 @@ impl<'a> Watcher<'a> {
         let processes: Vec<String> = slow.keys().map(i32::to_string).collect();
         let sql =
             format!("SELECT p, unnest(pg_blocking_pids(p)) FROM unnest(ARRAY[{}]) AS slow (p)", processes.join(", "));
-        let mut client = self.client();
+        let client = &mut self.invariants().client;
         let answer = complete(async {
             client.open_session().await;
             client.send(&sql).await.result.ok()

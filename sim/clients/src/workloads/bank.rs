@@ -19,6 +19,10 @@ impl Generator for Bank {
         store.update(&ACCOUNTS, &mut |_| Ok(ACCOUNTS.map(|account| (account, FIRST_BALANCE.to_string())).into()))
     }
 
+    fn functions(&self) -> &'static [&'static str] {
+        &["read", "transfer"]
+    }
+
     fn read_percent(&self) -> u64 {
         40
     }

@@ -13,6 +13,10 @@ const KEYS_PER_FINAL_READ: usize = 32;
 pub(super) struct Lists;
 
 impl Generator for Lists {
+    fn functions(&self) -> &'static [&'static str] {
+        &["txn"]
+    }
+
     fn read_percent(&self) -> u64 {
         20
     }

@@ -33,6 +33,9 @@ pub(crate) trait Generator: Sync {
         Ok(())
     }
 
+    /// The names of its calls.
+    fn functions(&self) -> &'static [&'static str];
+
     /// How many of a hundred calls only read.
     fn read_percent(&self) -> u64;
 

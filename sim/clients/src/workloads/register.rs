@@ -10,6 +10,10 @@ const UNPOISONED: &str = "no session panics";
 pub(super) struct Registers;
 
 impl Generator for Registers {
+    fn functions(&self) -> &'static [&'static str] {
+        &["read", "write", "cas"]
+    }
+
     fn read_percent(&self) -> u64 {
         45
     }

@@ -9,6 +9,10 @@ pub(super) struct Set;
 
 impl Generator for Set {
     /// A read costs more with each element.
+    fn functions(&self) -> &'static [&'static str] {
+        &["read", "add"]
+    }
+
     fn read_percent(&self) -> u64 {
         10
     }

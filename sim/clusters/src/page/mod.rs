@@ -3,6 +3,7 @@
 //! The script draws the [time line](crate::timeline), and puts all texts of the run into the page as text only.
 
 use checkers::evidence::frame::{self, Parts};
+use sim_core::command::Caption;
 use sim_core::report::Undone as _;
 use sim_core::suspects;
 use sim_core::verdict::Verdict;
@@ -11,8 +12,8 @@ use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::system::Programs;
 
-/// Plays a scenario, and returns its page. `replay` is the command that plays it again.
-pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
+/// Plays a scenario, and returns its page.
+pub(crate) fn of(scenario: &Scenario, caption: &Caption) -> (String, Verdict) {
     let Run { report, timeline, statements } = Run::confirmed(scenario);
     let title = format!("{}, seed {}", scenario.cluster.file, scenario.seed);
     let mut finding = report.outcome.finding().cloned();
@@ -23,7 +24,9 @@ pub(crate) fn of(scenario: &Scenario, replay: &str) -> (String, Verdict) {
         "title": title,
         "signature": report.outcome.signature(),
         "finding": finding,
-        "replay": replay,
+        "replay": caption.replay,
+        "change": caption.change(&report.outcome),
+        "gaps": report.gaps(),
         "drawn": scenario.rows(),
         "remarks": report.remarks.lines(&report.counts),
         "nodes": scenario.cluster.nodes.len(),

@@ -8,7 +8,8 @@
 /** @param {string} id */
 const byId = (id) => /** @type {HTMLInputElement} */ (document.getElementById(id));
 /**
- * @type {{ title: string, signature: string, replay: string, finding: { message: string, evidence: string[] } | null,
+ * @type {{ title: string, signature: string, replay: string, change: string | null, gaps: string[],
+ *   finding: { message: string, evidence: string[] } | null,
  *   drawn: string[][], remarks: string[][], nodes: number, timeline: { entries: Entry[], end_us: number } }}
  */
 const report = JSON.parse(byId('data').textContent);
@@ -42,8 +43,9 @@ function drawHeader() {
   byId('title').textContent = report.title;
   byId('signature').textContent = report.signature;
   byId('replay').textContent = report.replay;
-  byId('signature').classList.toggle('passed', !report.finding);
-  byId('message').textContent = report.finding?.message ?? 'The promise held, and the cluster recovered.';
+  byId('signature').classList.toggle('passed', !report.finding && !report.change);
+  const passed = report.gaps.length ? `Untested: ${report.gaps.join('; ')}.` : 'The promise held, and the cluster recovered.';
+  byId('message').textContent = [report.change, report.finding?.message ?? passed].filter(Boolean).join(' ');
   byId('evidence').textContent = report.finding?.evidence.join('\n') ?? '';
   byId('drawn').textContent = report.drawn.map((row) => row.join(': ')).join('\n');
   byId('remarks').textContent = report.remarks.map(([label, text]) => `No ${label}: ${text}.`).join(' ');

@@ -16,5 +16,20 @@ fn harmful_maintenance_is_found_and_shown() {
 #[ignore = "needs redis-server, user namespaces and ptrace"]
 fn a_sweep_names_the_texts_that_no_server_prints() {
     let place = Place::with(&format!("leader = 'Ready to accept'\ncues = ['misspelt']{REDIS}"));
-    place.expect(0, "sweep --scenario db.toml --seeds 0..1 --faults none", "never fired: line of `cues`");
+    let sweep = "sweep --scenario db.toml --seeds 0..1 --faults none";
+    place.expect(5, sweep, "the log line \"misspelt\" was never printed");
+    place.write("db.toml", &format!("cues = ['misspelt']\nrare = ['misspelt']{REDIS}"));
+    place.expect(0, sweep, " untested=1");
+}
+
+#[test]
+#[ignore = "needs redis-server, user namespaces and ptrace"]
+fn a_call_that_the_server_rejects_is_untested_and_no_failure() {
+    let place = Place::with(&REDIS.replace("\"durable\"", "\"linearizable\"").replace("\"set\"", "\"register\""));
+    for (command, call) in [("WATCH", "cas"), ("MGET", "read")] {
+        place.write("redis.conf", &format!("rename-command {command} \"\""));
+        let missing = format!("the call \"{call}\" never succeeded");
+        place.expect(5, "--scenario db.toml --seed 1 --faults none", &missing);
+        place.expect(5, "sweep --scenario db.toml --seeds 0..1 --faults none --reports 0", &missing);
+    }
 }

@@ -7,7 +7,7 @@ use commands::files;
 use engine_base::probe::{self, Probe};
 
 use super::line::{Command, SweepCommand};
-use super::{Choices, Flag, Reports, Subjects, Sweep, Why, print, runs, showing, story};
+use super::{Caption, Choices, Flag, Reports, Subjects, Sweep, Why, runs, say, showing, story};
 use crate::brief::Detail;
 use crate::hardware::faults::FaultName;
 use crate::odds::{self, Fork};
@@ -32,8 +32,8 @@ pub struct Adapter<S: System> {
     pub sweep_guided: Option<Search<S>>,
     /// Plays a scenario, and returns its text for `show`. The suspects of a failure are put after the first paragraph.
     pub show: fn(&S::Scenario) -> (String, Verdict),
-    /// Plays a scenario, and returns its HTML for `report`. It also gets the command that replays the run.
-    pub page: fn(&S::Scenario, &str) -> (String, Verdict),
+    /// Plays a scenario, and returns its HTML for `report`.
+    pub page: fn(&S::Scenario, &Caption) -> (String, Verdict),
     /// Whether `shrink` plays its candidates in other processes of this program, where it can end one that hangs.
     pub shrinks_in_workers: bool,
     /// Gives the story of a trace to an edited scenario file, for `replay --scenario` and `verify --scenario`.
@@ -144,10 +144,14 @@ impl<S: System> Adapter<S> {
     /// Like [`Self::open`]. With an edited scenario file, the trace still has its old verdict and digest.
     fn open_with(&self, file: &Saved, edited: Option<&Path>) -> anyhow::Result<Trace<S>> {
         let Some(edited) = edited else { return self.open(file) };
-        let trace = Trace::<S>::parse(file)?;
+        let mut trace = Trace::<S>::parse(file)?;
         let scenario = (self.with_file)(&trace.scenario, edited)?;
         S::validate(&scenario).with_context(|| format!("{} does not fit the trace", edited.display()))?;
         (self.prepare)(&scenario)?;
+        if trace.needs.is_empty() && matches!(trace.outcome, Verdict::Rule(_)) {
+            // An older trace does not say what its failure needs, but it still has the old file.
+            trace.needs = S::play(&trace.scenario, Purpose::Shrinking).report.account.needs();
+        }
         Ok(Trace { scenario, ..trace })
     }
 
@@ -162,12 +166,13 @@ impl<S: System> Adapter<S> {
     }
 
     fn report(&self, file: &Saved, out: &Path) -> anyhow::Result<u8> {
-        let scenario = self.open(file)?.scenario;
+        let trace = self.open(file)?;
         files::check_writable(out)?;
-        let (html, outcome) =
-            (self.page)(&scenario, &format!("{} replay {}", program::command(), file.path().display()));
+        let caption = Caption::of(&trace, &format!("{} replay {}", program::command(), file.path().display()));
+        let (html, outcome) = (self.page)(&trace.scenario, &caption);
         files::write(out, html.as_bytes())?;
-        print(&format!("{}: {}\n", out.display(), outcome.signature()))?;
+        say(&format!("{}: {}\n", out.display(), outcome.signature()));
+        caption.change(&outcome).inspect(|change| say(&format!("{change}\n")));
         Ok(outcome.exit_code())
     }
 
@@ -219,8 +224,7 @@ impl<S: System> Adapter<S> {
         }
         let mut tally = Tally::new(&options).ending_after(memory.max_failures());
         if !common.output.json {
-            // If standard output is broken, the summary reports that, after the files are written.
-            tally = tally.announcing(|failure| _ = print(&(failure.line() + "\n")));
+            tally = tally.announcing(|failure| say(&(failure.line() + "\n")));
         }
         let draw = self.draw_for(choices);
         let draw = |seed| draw(seed, &options.overrides);
@@ -240,7 +244,7 @@ impl<S: System> Adapter<S> {
             let file = Saved::read(&failure.trace)?;
             all.of_file(&file)?.explain(reports, failure.seed, &file, options.jobs)?;
         }
-        common.output.show_table(&summary, Sweep::PARTIAL, Detail::of(*verbose))
+        Ok(common.output.show_table(&summary, Sweep::PARTIAL, Detail::of(*verbose)))
     }
 }
 
@@ -288,7 +292,8 @@ impl<S: System> Subject for Adapter<S> {
     }
 
     fn page(&self, file: &Saved, replay: &str) -> anyhow::Result<String> {
-        Ok((self.page)(&self.open(file)?.scenario, replay).0)
+        let trace = self.open(file)?;
+        Ok((self.page)(&trace.scenario, &Caption::of(&trace, replay)).0)
     }
 
     fn load(&self, file: &Saved) -> anyhow::Result<Universe> {
@@ -308,7 +313,7 @@ impl<S: System> Subject for Adapter<S> {
             Command::Merge { merge, verbose, .. } => merge.run::<S>(files, Detail::of(*verbose)),
             Command::Replay { scenario, json, log, .. } => {
                 let detail = log.detail(&self.offer)?;
-                runs::replay_in(&self.open_with(&files[0], scenario.as_deref())?, scenario.is_some(), *json, detail)
+                Ok(runs::replay_in(&self.open_with(&files[0], scenario.as_deref())?, scenario.is_some(), *json, detail))
             }
             Command::Shrink(shrink) => {
                 self.open(&files[0])?;
@@ -317,7 +322,9 @@ impl<S: System> Subject for Adapter<S> {
             Command::Show { .. } => {
                 let trace = self.open(&files[0])?;
                 showing::announce(&trace);
-                Ok(showing::tell(&trace, self.show, &mut print)?.exit_code())
+                let outcome = showing::tell(&trace, self.show, &mut say);
+                Caption::of(&trace, "").change(&outcome).inspect(|change| say(&format!("{change}\n")));
+                Ok(outcome.exit_code())
             }
             Command::Verify(verify) => verify.run(&files[0], &self.open_with(&files[0], verify.scenario.as_deref())?),
             Command::Report { out, .. } => self.report(&files[0], out),

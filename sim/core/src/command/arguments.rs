@@ -8,11 +8,12 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use clap::Args;
 use commands::files;
+use commands::output::say_aside;
 
 use super::memory::DEFAULT_REPORTS;
-use super::runs::shrink_trace_in;
+use super::runs::{refuse_untested, shrink_trace_in};
 use super::sweeps::merged;
-use super::{Output, print, print_json, refuse_same, seeds};
+use super::{Caption, Output, refuse_same, say, say_json, seeds};
 use crate::brief::Detail;
 use crate::host::{cores, interrupt};
 use crate::odds::{self, Odds};
@@ -20,7 +21,7 @@ use crate::saved::Saved;
 use crate::state::Excuses;
 use crate::sweep::{self, Failure, Results, Shard, Summary};
 use crate::trace::Trace;
-use crate::verdict::Verdict;
+use crate::verdict::{Conclusion, Verdict};
 use crate::{System, program, report, shrink, worker};
 
 #[derive(Args)]
@@ -107,7 +108,10 @@ impl Sweep {
     /// Like [`Sweep::end`], for a command that prints a summary of its own.
     pub fn publish<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
         self.save(summary)?;
-        if self.output.github { print(&summary.github_commands(Self::PARTIAL)) } else { Ok(()) }
+        if self.output.github {
+            say(&summary.github_commands(Self::PARTIAL));
+        }
+        Ok(())
     }
 
     /// Call this before explanations: they take time, and a scheduler kills soon after its SIGTERM.
@@ -138,14 +142,13 @@ impl Reports {
         playable.filter(move |failure| kinds.insert(failure.outcome.signature())).take(self.reports)
     }
 
-    /// Writes the report of a trace beside it, after a minute of shrinking if that is asked for. `page` gets the scenario and
-    /// the command that replays it.
+    /// Writes the report of a trace beside it, after a minute of shrinking if that is asked for.
     pub fn write<S: System>(
         &self,
         seed: u64,
         file: &Saved,
         jobs: usize,
-        page: fn(&S::Scenario, &str) -> (String, Verdict),
+        page: fn(&S::Scenario, &Caption) -> (String, Verdict),
     ) -> anyhow::Result<()> {
         let mut trace = Trace::<S>::parse(file)?;
         let mut path = file.path().to_owned();
@@ -156,19 +159,20 @@ impl Reports {
                     path = path.with_extension("min.json");
                     trace = small.trace();
                     files::write(&path, &small.json())?;
-                    eprintln!("seed {seed}: {}\n{}", path.display(), small.gain.text());
+                    commands::note!("seed {seed}: {}\n{}", path.display(), small.gain.text());
                     if let Verdict::Rule(finding) = &trace.outcome {
-                        eprint!("{}", report::evidence(finding));
+                        say_aside(&report::evidence(finding));
                     }
                 }
                 // For example, a run that differs each time may pass now. Its trace stays as it is.
-                Err(error) => eprintln!("seed {seed}: cannot shrink: {error}"),
+                Err(error) => commands::note!("seed {seed}: cannot shrink: {error}"),
             }
         }
         let out = file.path().with_extension("html");
-        let (html, _) = page(&trace.scenario, &format!("{} replay {}", program::command(), path.display()));
+        let caption = Caption::of(&trace, &format!("{} replay {}", program::command(), path.display()));
+        let (html, _) = page(&trace.scenario, &caption);
         files::write(&out, html.as_bytes())?;
-        eprintln!("seed {seed}: report: {}", out.display());
+        commands::note!("seed {seed}: report: {}", out.display());
         Ok(())
     }
 }
@@ -211,8 +215,8 @@ impl Merge {
 
     pub(super) fn run<S: System>(&self, files: &[Saved], detail: Detail) -> anyhow::Result<u8> {
         let summary = merged::<S>(files, self.mixed_revisions, self.partial, &self.failures, &self.output)?;
-        self.output.show_failures(&summary)?;
-        self.output.show_table(&summary, self.partial, detail)
+        self.output.show_failures(&summary);
+        Ok(self.output.show_table(&summary, self.partial, detail))
     }
 }
 
@@ -288,6 +292,9 @@ impl Why {
         estimate: &dyn Fn(&odds::Options) -> Option<Odds>,
         look: &dyn Fn(u64) -> String,
     ) -> anyhow::Result<u8> {
+        if outcome.conclusion() == Conclusion::NotTested {
+            return Ok(refuse_untested(&self.path, outcome, "explain"));
+        }
         interrupt::listen()?;
         let time_limit = Duration::from_secs(self.time_limit);
         let options = odds::Options { branches: self.branches, jobs: self.jobs.count(), time_limit };
@@ -295,9 +302,9 @@ impl Why {
             format!("{} has no failure to explain: its verdict is {}", self.path.display(), outcome.signature())
         })?;
         if self.json {
-            print_json(&odds)?;
+            say_json(&odds);
         } else {
-            print(&format!("{}\n\n{}", outcome.line(seed), odds.text(&look(odds.certain.event))))?;
+            say(&format!("{}\n\n{}", outcome.line(seed), odds.text(&look(odds.certain.event))));
         }
         Ok(0)
     }

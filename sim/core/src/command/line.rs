@@ -161,7 +161,7 @@ impl CommandLine {
     /// Runs the arguments of this process.
     pub fn main(&self) -> ExitCode {
         ExitCode::from(self.run().unwrap_or_else(|error| {
-            eprintln!("error: {error:#}");
+            commands::note!("error: {error:#}");
             2
         }))
     }

@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::Args;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Sweep, print, story};
+use super::{Caption, Sweep, say, story};
 use crate::brief::Detail;
 use crate::host::interrupt;
 use crate::state::{self, Excuses, Plan};
@@ -97,7 +97,10 @@ impl Memory {
             let player = Player {
                 draw: &|seed| Universe::of::<S>(S::draw(seed, &options.overrides)),
                 load: &|file| Ok(Universe::of::<S>(Trace::<S>::parse(file)?.scenario)),
-                page: &|file, replay| Ok(story::page::<S>(&Trace::<S>::parse(file)?.scenario, replay).0),
+                page: &|file, replay| {
+                    let trace = Trace::<S>::parse(file)?;
+                    Ok(story::page::<S>(&trace.scenario, &Caption::of(&trace, replay)).0)
+                },
             };
             let reply = player.answer(request);
             if let Reply::Run(run) = &reply
@@ -113,9 +116,14 @@ impl Memory {
     /// `system` is empty if the options or the seeds choose it.
     pub(super) fn plan<S: System>(&self, sweep: &Sweep, system: &str, options: &Options<S>) -> anyhow::Result<Plan> {
         let subject = format!("{system}{}", options.overrides);
+        let inputs = format!("{:016x}", xxh3_64(&serde_json::to_vec(&options.overrides)?));
+        // Without a commit, only its bytes tell whether this program has changed.
+        let own = program::this().revision;
+        let is_named = own != "unknown" && !own.ends_with("-dirty");
         Ok(Plan {
+            program: if is_named { own.into() } else { state::inputs::hash(&std::env::current_exe()?) },
             subject: if subject.is_empty() { "all systems" } else { subject.trim_start() }.into(),
-            inputs: format!("{:016x}", xxh3_64(&serde_json::to_vec(&options.overrides)?)),
+            inputs,
             revision: self.revision.as_deref().unwrap_or(program::this().revision).into(),
             seeds: options.seeds.clone(),
             shard: options.shard,
@@ -130,9 +138,9 @@ impl Memory {
             shrinks: false,
             excuses: Excuses::read(self.excuses.as_deref())?,
             announce: if sweep.output.json {
-                |line| eprintln!("{line}")
+                |line| commands::note!("{line}")
             } else {
-                |line| _ = print(&format!("{line}\n"))
+                |line| say(&format!("{line}\n"))
             },
         })
     }

@@ -6,6 +6,7 @@
 
 mod adapter;
 mod arguments;
+mod caption;
 mod choices;
 mod file_kind;
 mod help;
@@ -18,13 +19,14 @@ mod subjects;
 mod sweeps;
 mod verify;
 
-use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
+pub use commands::output::say;
 
 pub use adapter::{Adapter, Branching};
 pub use arguments::{Merge, Reports, Shrink, Sweep, Why};
+pub use caption::Caption;
 pub use choices::{Choices, Flag};
 pub use help::Task;
 pub use line::CommandLine;
@@ -34,16 +36,21 @@ pub use runs::refuse_same;
 pub use subjects::Subjects;
 pub use sweeps::{Output, seeds};
 
+/// Prints a list, or another result that is no verdict. A verdict is printed with [`say`], which cannot fail.
 pub fn print(text: &str) -> anyhow::Result<()> {
-    match std::io::stdout().write_all(text.as_bytes()) {
-        // The reader closed the pipe, as `head` does. That is no error.
-        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
-        result => result.context("cannot write to standard output"),
-    }
+    commands::output::print(text).context("cannot write to standard output")
 }
 
 pub fn print_json(value: &impl serde::Serialize) -> anyhow::Result<()> {
-    print(&(serde_json::to_string_pretty(value)? + "\n"))
+    print(&json_text(value))
+}
+
+pub fn say_json(value: &impl serde::Serialize) {
+    say(&json_text(value));
+}
+
+fn json_text(value: &impl serde::Serialize) -> String {
+    serde_json::to_string_pretty(value).expect("a result is plain data") + "\n"
 }
 
 /// Refuses an output that would replace a file which the command has read.

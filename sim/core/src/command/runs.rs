@@ -7,8 +7,8 @@ use anyhow::{Context, bail};
 use commands::files;
 
 use super::memory::WorkerLimits;
-use super::{print, print_json};
-use crate::brief::Detail;
+use super::{say, say_json};
+use crate::brief::{Detail, qualifier};
 use crate::host::{WallClock, interrupt};
 use crate::replayer::Replayer;
 use crate::saved::Saved;
@@ -36,48 +36,44 @@ pub(super) fn play_universe(
 ) -> anyhow::Result<u8> {
     let seed = universe.seed();
     if !json {
-        print(&detail.scenario(seed, &universe.describe()))?;
+        say(&detail.scenario(seed, &universe.describe()));
     }
     let play = || universe.play_for(Purpose::Verdict).report;
     let report = if twice { isolation::twice(play) } else { play() };
     let outcome = report.outcome.clone();
     if let Some(path) = trace {
-        universe.save(report.digest.clone(), outcome.clone(), path)?;
+        universe.save(&report.clone().without_remarks(), path)?;
     }
     if json {
-        print_json(&report)?;
+        say_json(&report);
     } else {
-        print(&detail.result(&report))?;
+        say(&detail.result(&report));
         let again = match trace {
             Some(path) => format!("replay {}", path.display()),
             None => format!("--seed {seed}{options}"),
         };
         let line = outcome.line(seed);
         if outcome.is_pass() {
-            print(&format!("{line} digest={}\n", report.digest))?;
+            say(&format!("{line} digest={}{}\n", report.digest, qualifier(report.gaps().len())));
         } else {
-            print(&format!("{line} digest={} | replay: {} {again}\n", report.digest, program::command()))?;
+            say(&format!("{line} digest={} | replay: {} {again}\n", report.digest, program::command()));
         }
     }
     Ok(outcome.exit_code())
 }
 
 /// `is_edited` says that the scenario is no longer the one that has given the trace its verdict and its digest.
-pub(super) fn replay_in<S: System>(
-    trace: &Trace<S>,
-    is_edited: bool,
-    json: bool,
-    detail: Detail,
-) -> anyhow::Result<u8> {
+pub(super) fn replay_in<S: System>(trace: &Trace<S>, is_edited: bool, json: bool, detail: Detail) -> u8 {
     let universe = Universe::of::<S>(trace.scenario.clone());
     if !json {
-        print(&detail.scenario(universe.seed(), &universe.describe()))?;
+        say(&detail.scenario(universe.seed(), &universe.describe()));
     }
     let report = universe.play_for(Purpose::Verdict).report;
     // The event and the time of a failure can change with the source, so only the signatures are compared.
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);
     let same_digest = incomparable.is_none() && report.digest == trace.digest;
+    let unmet = if report.outcome.is_pass() { report.account.unmet(&trace.needs) } else { Vec::new() };
     let differences = if is_edited { Vec::new() } else { differences(trace, &report.digest) };
     if json {
         let result = serde_json::json!({
@@ -86,26 +82,31 @@ pub(super) fn replay_in<S: System>(
             "same_verdict": same_verdict,
             "same_digest": same_digest,
             "differences": differences,
+            "unmet_needs": unmet,
             "comparable_digest": incomparable.is_none(),
         });
-        print_json(&result)?;
+        say_json(&result);
     } else {
-        print(&detail.result(&report))?;
+        say(&detail.result(&report));
         if !differences.is_empty() {
-            print(&divergence(&differences))?;
+            say(&divergence(&differences));
             if !same_verdict && !trace.outcome.is_pass() {
                 let command = program::command();
-                print(&format!(
+                say(&format!(
                     "The failure may still be there: `{command} verify` searches the neighbours of this trace.\n"
-                ))?;
+                ));
             }
         }
         if is_edited && report.outcome.is_pass() {
             let command = program::command();
-            print(&format!("An edit also moves the timing: `{command} verify` with --scenario tries other ones.\n"))?;
+            say(&format!("An edit also moves the timing: `{command} verify` with --scenario tries other ones.\n"));
         }
-        print(&format!("{} digest={}\n", report.outcome.line(report.seed), report.digest))?;
-        print(&format!(
+        if !unmet.is_empty() {
+            say(&format!("This run does not exercise all that the failure has:\n  {}\n", unmet.join("\n  ")));
+        }
+        let qualifier = qualifier(report.gaps().len().max(unmet.len()));
+        say(&format!("{} digest={}{qualifier}\n", report.outcome.line(report.seed), report.digest));
+        say(&format!(
             "verdict: {}; digest: {} (the trace is of revision {})\n",
             if same_verdict { "the same".to_string() } else { format!("was {}", trace.outcome.signature()) },
             match incomparable {
@@ -114,9 +115,9 @@ pub(super) fn replay_in<S: System>(
                 None => format!("was {}", trace.digest),
             },
             trace.revision
-        ))?;
+        ));
     }
-    Ok(report.outcome.exit_code())
+    report.outcome.exit_code()
 }
 
 /// Why a run of a trace has another digest, as far as its system can tell.
@@ -128,6 +129,13 @@ pub(super) fn divergence(differences: &[String]) -> String {
     let (shown, rest) = differences.split_at(differences.len().min(SHOWN_DIFFERENCES));
     let more = if rest.is_empty() { String::new() } else { format!("  and {} more, which --json lists\n", rest.len()) };
     format!("This run has gone another way than the recorded one:\n  {}\n{more}", shown.join("\n  "))
+}
+
+/// For a command that needs a failure, and has got a run that is neither a failure nor a pass. Returns the exit code of that run.
+pub(super) fn refuse_untested(trace: &Path, outcome: &Verdict, verb: &str) -> u8 {
+    let (signature, why) = (outcome.signature(), outcome.finding().map(report::short_message).unwrap_or_default());
+    commands::note!("{} has no failure to {verb}: its verdict is {signature}\n{}", trace.display(), why.trim_end());
+    outcome.exit_code()
 }
 
 /// Refuses to overwrite the input.
@@ -163,18 +171,20 @@ pub(super) fn shrink_trace_in<S: System>(
     } else {
         Replayer::of::<S>(&trace.outcome, limits)?
     };
-    let shrunk = shrink::shrink_with::<S>(&trace.scenario, &replayer, options)
-        .with_context(|| format!("cannot shrink {}", file.path().display()))?;
+    let shrunk = match shrink::shrink_with::<S>(&trace.scenario, &replayer, options) {
+        Err(shrink::Error::Vacuous(outcome)) => return Ok(refuse_untested(file.path(), &outcome, "shrink")),
+        result => result.with_context(|| format!("cannot shrink {}", file.path().display()))?,
+    };
     files::write(out, &shrunk.json())?;
     if json {
-        print_json(&shrunk)?;
+        say_json(&shrunk);
     } else {
-        print(&shrunk.gain.text())?;
+        say(&shrunk.gain.text());
         if let Verdict::Rule(finding) = &shrunk.report.outcome {
-            print(&report::evidence(finding))?;
+            say(&report::evidence(finding));
         }
         let line = shrunk.report.outcome.line(shrunk.report.seed);
-        print(&format!("{line} | replay: {} replay {}\n", program::command(), out.display()))?;
+        say(&format!("{line} | replay: {} replay {}\n", program::command(), out.display()));
     }
     Ok(0)
 }

@@ -7,7 +7,7 @@ use crate::{System, report, suspects, worker};
 /// Says what a trace has recorded, because to play it again can take long.
 pub(super) fn announce<S: System>(trace: &Trace<S>) {
     if !trace.outcome.is_pass() {
-        eprintln!("recorded: {}", trace.outcome.line_at(S::seed(&trace.scenario), &trace.revision));
+        commands::note!("recorded: {}", trace.outcome.line_at(S::seed(&trace.scenario), &trace.revision));
     }
 }
 
@@ -15,21 +15,21 @@ pub(super) fn announce<S: System>(trace: &Trace<S>) {
 pub(super) fn tell<S: System>(
     trace: &Trace<S>,
     show: fn(&S::Scenario) -> (String, Verdict),
-    write: &mut dyn FnMut(&str) -> anyhow::Result<()>,
-) -> anyhow::Result<Verdict> {
+    write: &mut dyn FnMut(&str),
+) -> Verdict {
     let scenario = &trace.scenario;
     if let Some(finding) = trace.outcome.finding().filter(|_| worker::was_lost(&trace.outcome)) {
         let advice = "this run has hung or ended its process, so it was not played again: try `shrink` and `verify`";
-        write(&format!("{}{}\n{advice}\n", report::evidence(finding).trim_start(), report::draw::<S>(scenario)))?;
-        return Ok(trace.outcome.clone());
+        write(&format!("{}{}\n{advice}\n", report::evidence(finding).trim_start(), report::draw::<S>(scenario)));
+        return trace.outcome.clone();
     }
     let (text, outcome) = show(scenario);
     let (finding, rest) = text.split_at(text.find("\n\n").map_or(text.len(), |end| end + 1));
-    write(finding)?;
+    write(finding);
     let suspects = suspects::section::<S>(scenario, &outcome);
     if !suspects.is_empty() {
-        write(&format!("\n{suspects}"))?;
+        write(&format!("\n{suspects}"));
     }
-    write(rest)?;
-    Ok(outcome)
+    write(rest);
+    outcome
 }

@@ -2,6 +2,7 @@
 
 use html_escape::encode_text;
 
+use super::Caption;
 use crate::verdict::Verdict;
 use crate::{Purpose, System, report, suspects};
 
@@ -34,16 +35,20 @@ pub(super) fn text<S: System>(scenario: &S::Scenario) -> (String, Verdict) {
     (format!("{found}{drawn}\nwhat happens\n{story}\n{result}"), outcome)
 }
 
-/// `replay` is the command that plays the run again.
-pub(super) fn page<S: System>(scenario: &S::Scenario, replay: &str) -> (String, Verdict) {
+pub(super) fn page<S: System>(scenario: &S::Scenario, caption: &Caption) -> (String, Verdict) {
     let Sections { drawn, story, result, outcome } = play::<S>(scenario);
-    let result = format!("{result}\n{}", suspects::section::<S>(scenario, &outcome));
+    let change = caption.change(&outcome).map(|change| change + "\n\n").unwrap_or_default();
+    let result = format!("{change}{result}\n{}", suspects::section::<S>(scenario, &outcome));
     let title = encode_text(&format!("universe {}: {}", S::seed(scenario), outcome.signature())).into_owned();
     let head = format!(
         "<!doctype html>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n<style>{STYLE}</style>\n<h1>{title}</h1>\n"
     );
-    let sections =
-        [("Play it again", replay), ("The result", &result), ("The scenario", &drawn), ("What happens", &story)];
+    let sections = [
+        ("Play it again", &caption.replay),
+        ("The result", &result),
+        ("The scenario", &drawn),
+        ("What happens", &story),
+    ];
     let body = sections.map(|(heading, text)| format!("<h2>{heading}</h2>\n<pre>{}</pre>\n", encode_text(text)));
     (head + &body.concat(), outcome)
 }

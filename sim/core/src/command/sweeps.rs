@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use clap::Args;
 use commands::files;
 
-use super::{print, print_json, spare_input};
+use super::{say, say_json, spare_input};
 use crate::System;
 use crate::brief::Detail;
 use crate::saved::Saved;
@@ -143,36 +143,30 @@ impl Output {
             files::append(path, review.github_summary().as_bytes())?;
         }
         if self.json {
-            print_json(review)?;
+            say_json(review);
         } else {
             let commands = if self.github { review.github_commands() } else { String::new() };
-            print(&format!("{}{commands}{}\n", review.text(detail), review.line()))?;
+            say(&format!("{}{commands}{}\n", review.text(detail), review.line()));
         }
         Ok(review.exit_code)
     }
 
-    pub(super) fn show_failures<S: System>(&self, summary: &Summary<S>) -> anyhow::Result<()> {
-        if self.json {
-            return Ok(());
+    pub(super) fn show_failures<S: System>(&self, summary: &Summary<S>) {
+        if !self.json {
+            summary.failures.iter().for_each(|failure| say(&(failure.line() + "\n")));
         }
-        summary.failures.iter().try_for_each(|failure| print(&(failure.line() + "\n")))
     }
 
-    pub(super) fn show_table<S: System>(
-        &self,
-        summary: &Summary<S>,
-        partial: bool,
-        detail: Detail,
-    ) -> anyhow::Result<u8> {
+    pub(super) fn show_table<S: System>(&self, summary: &Summary<S>, partial: bool, detail: Detail) -> u8 {
         if self.json {
-            print_json(summary)?;
+            say_json(summary);
         } else {
-            print(&summary.table(partial, detail))?;
+            say(&summary.table(partial, detail));
             if self.github {
-                print(&summary.github_commands(partial))?;
+                say(&summary.github_commands(partial));
             }
-            print(&(summary.line(partial) + "\n"))?;
+            say(&(summary.line(partial) + "\n"));
         }
-        Ok(summary.exit_code(partial))
+        summary.exit_code(partial)
     }
 }

@@ -12,15 +12,15 @@ use serde::Serialize;
 
 use super::arguments::Jobs;
 use super::memory::WorkerLimits;
-use super::{print, print_json, refuse_same, runs};
+use super::{refuse_same, runs, say, say_json};
+use crate::account::{Account, Item};
 use crate::host::{WallClock, stacks};
 use crate::neighbours::{FailureCount, NeighbourCounts, Neighbours};
-use crate::odds::is_failure;
 use crate::replayer::Replayer;
 use crate::report::{Report, row};
 use crate::saved::Saved;
 use crate::trace::{self, Trace};
-use crate::verdict::Verdict;
+use crate::verdict::{Conclusion, Verdict};
 use crate::worker::Limits;
 use crate::{Purpose, System, program};
 
@@ -72,14 +72,6 @@ pub(super) struct Verify {
     json: bool,
 }
 
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "kebab-case")]
-enum Conclusion {
-    Pass,
-    Fail,
-    CannotTell,
-}
-
 /// The runs of one revision.
 #[derive(Serialize)]
 struct Runs {
@@ -96,6 +88,8 @@ struct Verification {
     before: Runs,
     /// How many neighbours have ended with each signature.
     outcomes: BTreeMap<String, u64>,
+    /// What the failure has exercised, and no run has now.
+    unmet_needs: Vec<String>,
     /// Whether a pass may be chance.
     too_few_runs: bool,
     /// Why the trace's own run has gone another way.
@@ -107,6 +101,10 @@ struct Tally {
     counts: NeighbourCounts,
     outcomes: BTreeMap<String, u64>,
     has_pass: bool,
+    /// Of all neighbours that have passed.
+    passed: Account,
+    /// Of all neighbours.
+    all: Account,
     /// With the index of its neighbour.
     first_failure: Option<(usize, Report)>,
 }
@@ -114,7 +112,7 @@ struct Tally {
 impl Verify {
     /// An error says nothing about the bug: an old revision may not know a fault of the trace.
     pub fn exit_code_of(error: &anyhow::Error) -> u8 {
-        eprintln!("error: {error:#}");
+        commands::note!("error: {error:#}");
         CANNOT_TELL
     }
 
@@ -143,11 +141,11 @@ impl Verify {
         } else {
             self.tally(&trace.outcome, &|index| (neighbours.is_reduced(index), play(&neighbours.get(index))))
         };
-        let trace_of = |scenario, run: &Report| Trace::<S>::new(scenario, run.digest.clone(), run.outcome.clone());
+        let unmet_needs = tally.unmet_needs(&own, trace);
         let failure = if fails {
-            Some(trace_of(trace.scenario.clone(), &own))
+            Some(Trace::<S>::of_run(trace.scenario.clone(), &own))
         } else {
-            tally.first_failure.map(|(index, run)| trace_of(neighbours.get(index), &run))
+            tally.first_failure.map(|(index, run)| Trace::of_run(neighbours.get(index), &run))
         };
         let verdict = match failure {
             Some(failure) => {
@@ -155,12 +153,13 @@ impl Verify {
                 if self.record {
                     files::write(&self.path, &failure.json_with(tally.counts))?;
                 }
-                Conclusion::Fail
+                Conclusion::Broken
             }
+            None if !unmet_needs.is_empty() => Conclusion::NotTested,
             None if tally.has_pass || (self.neighbours == 0 && counts_as_pass(&own, &trace.outcome)) => {
-                Conclusion::Pass
+                Conclusion::Held
             }
-            None => Conclusion::CannotTell,
+            None => Conclusion::NotTested,
         };
         let now = Runs {
             revision: program::this().revision.into(),
@@ -172,16 +171,16 @@ impl Verify {
             trace: trace.outcome.signature(),
             neighbours: trace::neighbours(file),
         };
-        let too_few_runs =
-            matches!(verdict, Conclusion::Pass) && expected_failures(&before, &now) < CONVINCING_FAILURES;
+        let too_few_runs = verdict == Conclusion::Held && expected_failures(&before, &now) < CONVINCING_FAILURES;
         let differences = if self.scenario.is_some() { Vec::new() } else { runs::differences(trace, &own.digest) };
-        Verification { verdict, now, before, outcomes: tally.outcomes, too_few_runs, differences }.print(self.json)
+        let unmet_needs = if verdict == Conclusion::Broken { Vec::new() } else { unmet_needs };
+        let outcomes = tally.outcomes;
+        Ok(Verification { verdict, now, before, outcomes, unmet_needs, too_few_runs, differences }.print(self.json))
     }
 
     /// One bug can show in several ways, so other kinds of failures count too.
     fn counts_as_failure(&self, outcome: &Verdict, recorded: &Verdict) -> bool {
-        let is_same = !outcome.is_pass() && outcome.signature() == recorded.signature();
-        is_same || (is_failure(outcome) && !self.same_kind)
+        outcome.is_broken() && (!self.same_kind || outcome.signature() == recorded.signature())
     }
 
     /// `play` also tells whether the neighbour is a reduced one.
@@ -195,12 +194,14 @@ impl Verify {
         for (index, (is_reduced, run)) in runs.enumerate() {
             progress.advance(1);
             *tally.outcomes.entry(run.outcome.signature()).or_default() += 1;
-            tally.has_pass |= counts_as_pass(&run, recorded);
-            // Without its last operation, any scenario is vacuous.
-            let fails = self.counts_as_failure(&run.outcome, recorded) && (is_failure(&run.outcome) || !is_reduced);
+            tally.all.add(&run.account);
+            if counts_as_pass(&run, recorded) {
+                tally.has_pass = true;
+                tally.passed.add(&run.account);
+            }
             let count = if is_reduced { &mut tally.counts.reduced } else { &mut tally.counts.reseeded };
             count.played += 1;
-            if fails {
+            if self.counts_as_failure(&run.outcome, recorded) {
                 count.failed += 1;
                 tally.first_failure.get_or_insert((index, run));
                 if self.fail_fast {
@@ -212,12 +213,29 @@ impl Verify {
     }
 }
 
-/// A failure early in a run shrinks to a scenario that gives the later checkers nothing to compare. Such a run is vacuous after the
-/// repair, but it has come past the failure.
+impl Tally {
+    /// Only a run that passes meets a need, but the others can tell what has stopped it.
+    fn unmet_needs<S: System>(&self, own: &Report, trace: &Trace<S>) -> Vec<String> {
+        let (mut passed, mut all) = (self.passed.clone(), self.all.clone());
+        all.add(&own.account);
+        if own.outcome.is_pass() {
+            passed.add(&own.account);
+        }
+        let unmet: Vec<_> = trace.needs.iter().filter(|need| !passed.has_exercised(need)).cloned().collect();
+        let is_reached = |need: &&Item| all.has_exercised(need);
+        let in_vain = unmet.iter().filter(is_reached).map(|need| format!("no run with {need} has passed"));
+        all.unmet(&unmet).into_iter().chain(in_vain).collect()
+    }
+}
+
+/// A failure early in a built-in workload shrinks to a scenario that gives the later checkers nothing to compare. Such a run is
+/// vacuous after the repair, but it has come past the failure. A vacuous run of a user's file may not have.
 fn counts_as_pass(run: &Report, recorded: &Verdict) -> bool {
     match run.outcome {
         Verdict::Pass => true,
-        Verdict::Vacuous(_) => run.counts.ok > 0 || matches!(recorded, Verdict::Panic(_)),
+        Verdict::Vacuous(_) if run.account.is_empty() && recorded.is_broken() => {
+            run.counts.ok > 0 || matches!(recorded, Verdict::Panic(_))
+        }
         _ => false,
     }
 }
@@ -232,18 +250,21 @@ fn expected_failures(Runs { neighbours: before, .. }: &Runs, Runs { neighbours: 
 
 impl Verification {
     /// Returns the exit code.
-    fn print(&self, json: bool) -> anyhow::Result<u8> {
+    fn print(&self, json: bool) -> u8 {
         let (code, line) = match self.verdict {
-            Conclusion::Pass => (0, "PASS: neither the trace nor a neighbour fails"),
-            Conclusion::Fail => (1, "FAIL: the trace or a neighbour fails; --out saves that run"),
-            Conclusion::CannotTell => (CANNOT_TELL, "CANNOT TELL: no neighbour has passed or failed"),
+            Conclusion::Held => (0, "PASS: neither the trace nor a neighbour fails"),
+            Conclusion::Broken => (1, "FAIL: the trace or a neighbour fails; --out saves that run"),
+            Conclusion::NotTested if !self.unmet_needs.is_empty() => {
+                (CANNOT_TELL, "CANNOT TELL: nothing fails, but the runs no longer exercise what the failure did")
+            }
+            Conclusion::NotTested => (CANNOT_TELL, "CANNOT TELL: no neighbour has passed or failed"),
         };
         if json {
-            print_json(self)?;
+            say_json(self);
         } else {
-            print(&format!("{}{line}\n", self.table()))?;
+            say(&format!("{}{line}\n", self.table()));
         }
-        Ok(code)
+        code
     }
 
     fn table(&self) -> String {
@@ -263,6 +284,9 @@ impl Verification {
         if !self.outcomes.is_empty() {
             let outcomes: Vec<String> = self.outcomes.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             row(&mut text, "  neighbours now   ", &outcomes.join(", "));
+        }
+        for need in &self.unmet_needs {
+            row(&mut text, "  untested         ", need);
         }
         if self.too_few_runs {
             let advice = "this pass may be chance, because too few neighbours are known to have failed before. Run \

@@ -54,7 +54,7 @@ pub(crate) fn in_parallel<T: Send>(indexes: Range<usize>, work: &(dyn Fn(usize) 
 }
 
 fn refused(what: &str, bytes: usize, error: &io::Error) -> ! {
-    eprintln!(
+    commands::note!(
         "{REFUSAL} {what} of {} MiB: {error}. That is no verdict on the database. Raise the limit on \
          address space (ulimit -v) or on threads (ulimit -u), or use fewer --jobs or --clients",
         bytes >> 20

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Odds, Options, Turn, estimate, is_failure};
+use super::{Odds, Options, Turn, estimate};
 use crate::Note;
 use crate::hardware::draw::{Dice, below};
 use crate::verdict::Verdict;
@@ -41,7 +41,7 @@ pub(crate) fn of_story(
     play: &(dyn Fn(Fork) -> Verdict + Sync),
     options: &Options,
 ) -> Option<Odds> {
-    if story.is_empty() || !is_failure(outcome) {
+    if story.is_empty() || !outcome.is_broken() {
         return None;
     }
     let note = |step: u64| &story[step as usize - 1];

@@ -18,7 +18,7 @@ use serde::Serialize;
 pub use self::fork::Fork;
 pub(crate) use self::fork::of_story;
 use crate::host::{WallClock, interrupt, stacks};
-use crate::verdict::Verdict;
+use crate::verdict::{Conclusion, Verdict};
 
 /// Into how many intervals the run is divided at first.
 const INTERVALS: u64 = 8;
@@ -59,6 +59,8 @@ pub struct Point {
     pub at_ns: u64,
     /// How many branches have failed.
     pub failed: u64,
+    /// How many were vacuous or gave up, so that they have neither failed nor passed.
+    pub untested: u64,
 }
 
 /// A moment at which the probability rises.
@@ -90,6 +92,7 @@ pub fn estimate(last: u64, branch: Branch<'_>, describe: &dyn Fn(u64, u64) -> Tu
     let (clock, progress) = (WallClock::start(), Progress::open_ended("branches", Some(options.time_limit)));
     // By the number of steps before the branch. When a checker has found the failure, it is certain.
     let mut failed = BTreeMap::from([(last.max(1), options.branches)]);
+    let mut untested = BTreeMap::new();
     let mut first = (0..INTERVALS).map(|part| (last * part / INTERVALS).max(1));
     let is_rough = loop {
         let middle = |(from, to): (u64, u64)| (to - from > 1).then_some(from.midpoint(to));
@@ -99,14 +102,21 @@ pub fn estimate(last: u64, branch: Branch<'_>, describe: &dyn Fn(u64, u64) -> Tu
         if failed.len() > 1 && (clock.elapsed() > options.time_limit || interrupt::has_come()) {
             break true;
         }
-        failed.insert(steps, count_failures(branch, steps, options));
+        let (failures, undecided) = count_failures(branch, steps, options);
+        failed.insert(steps, failures);
+        untested.insert(steps, undecided);
         progress.advance(options.branches);
     };
     let turn = |(from, to): (u64, u64)| Turn { before: failed[&from], after: failed[&to], ..describe(from, to) };
     let from_start = || Turn { before: options.branches, after: options.branches, ..Turn::default() };
+    let point = |(&steps, &failed): (&u64, &u64)| Point {
+        at_ns: describe(steps, steps).at_ns,
+        failed,
+        untested: untested.get(&steps).copied().unwrap_or(0),
+    };
     Odds {
         branches: options.branches,
-        points: failed.iter().map(|(&steps, &failed)| Point { at_ns: describe(steps, steps).at_ns, failed }).collect(),
+        points: failed.iter().map(point).collect(),
         certain: certain(&failed).map_or_else(from_start, turn),
         // A smaller rise can be chance.
         steepest: steepest(&failed)
@@ -117,22 +127,23 @@ pub fn estimate(last: u64, branch: Branch<'_>, describe: &dyn Fn(u64, u64) -> Tu
     }
 }
 
-/// Any other failure counts too, because one bug can show in several ways.
-pub fn is_failure(outcome: &Verdict) -> bool {
-    !matches!(outcome, Verdict::Pass | Verdict::Vacuous(_) | Verdict::GaveUp(_))
-}
-
-fn count_failures(branch: Branch<'_>, steps: u64, options: &Options) -> u64 {
-    let (next, failed) = (AtomicU64::new(0), AtomicU64::new(0));
+/// Returns how many branches have failed, and how many have tested nothing. Any failure counts, because one bug can show in
+/// several ways.
+fn count_failures(branch: Branch<'_>, steps: u64, options: &Options) -> (u64, u64) {
+    let [next, failed, untested] = [0; 3].map(AtomicU64::new);
     let play = || {
         while let seed = next.fetch_add(1, Ordering::Relaxed)
             && seed < options.branches
         {
-            failed.fetch_add(is_failure(&branch(steps, seed)).into(), Ordering::Relaxed);
+            match branch(steps, seed).conclusion() {
+                Conclusion::Held => {}
+                Conclusion::Broken => _ = failed.fetch_add(1, Ordering::Relaxed),
+                Conclusion::NotTested => _ = untested.fetch_add(1, Ordering::Relaxed),
+            }
         }
     };
     std::thread::scope(|scope| (0..options.jobs).for_each(|_| drop(stacks::spawn_worker(scope, play))));
-    failed.into_inner()
+    (failed.into_inner(), untested.into_inner())
 }
 
 fn intervals(failed: &BTreeMap<u64, u64>) -> impl DoubleEndedIterator<Item = (u64, u64)> {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{Odds, Turn};
+use super::{Odds, Point, Turn};
 use crate::report::{moment, row, seconds};
 
 /// The size of the plot, in characters.
@@ -17,6 +17,11 @@ impl Odds {
             self.branches,
             plot(self)
         );
+        let untested: u64 = self.points.iter().map(|point| point.untested).sum();
+        if untested > 0 {
+            let _ =
+                writeln!(text, "\n░ {untested} branches were vacuous or gave up, so the odds may be that much higher");
+        }
         let mut tell = |title: &str, Turn { at_ns, event, before, after, what }: &Turn| {
             let _ = writeln!(
                 text,
@@ -50,15 +55,16 @@ fn plot(Odds { branches, points, .. }: &Odds) -> String {
     const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     // The plot goes on a little, so that a rise at the very end can be seen.
     let end_ns = points.last().map_or(0, |point| point.at_ns) * 21 / 20;
-    let eighths = |column: u64| {
+    let block = |column: u64, line: u64| {
         let point = points.iter().rfind(|point| point.at_ns <= end_ns * (column + 1) / WIDTH).or(points.first());
-        point.map_or(0, |point| point.failed * HEIGHT * 8 / branches)
+        let Some(Point { failed, untested, .. }) = point else { return BLOCKS[0] };
+        let eighths = |count: u64| (count * HEIGHT * 8 / branches).saturating_sub(line * 8).min(8) as usize;
+        if eighths(*failed) == 0 && eighths(failed + untested) > 0 { '░' } else { BLOCKS[eighths(*failed)] }
     };
     let mut text = String::new();
     for line in (0..HEIGHT).rev() {
         let label = if line == HEIGHT - 1 { "100 %" } else { "" };
-        let blocks: String =
-            (0..WIDTH).map(|column| BLOCKS[eighths(column).saturating_sub(line * 8).min(8) as usize]).collect();
+        let blocks: String = (0..WIDTH).map(|column| block(column, line)).collect();
         let _ = writeln!(text, "{label:>7} │{}", blocks.trim_end());
     }
     let width = WIDTH as usize;

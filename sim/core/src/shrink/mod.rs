@@ -29,6 +29,7 @@ use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
 use crate::replayer::Replayer;
 use crate::report::{Report, number, row, seconds};
 use crate::trace::{self, Trace};
+use crate::verdict::Verdict;
 use crate::{Purpose, System, worker};
 pub use ddmin::ddmin;
 pub(crate) use proposals::proposals;
@@ -85,6 +86,9 @@ pub struct Gain {
 pub enum Error<S: System> {
     #[error("the scenario passes, so there is nothing to shrink")]
     Passes,
+    /// Any scenario becomes vacuous if enough is left out, so a small one would tell nothing.
+    #[error("the scenario has tested nothing, so there is no failure to shrink")]
+    Vacuous(Box<Verdict>),
     /// The trace of a step cannot be written.
     #[error(transparent)]
     Trace(#[from] trace::Error<S>),
@@ -104,8 +108,10 @@ pub(crate) fn shrink_with<S: System>(
     options: &Options,
 ) -> Result<Shrunk<S>, Error<S>> {
     let original = trial::<S>(scenario, replayer);
-    if original.report.outcome.is_pass() {
-        return Err(Error::Passes);
+    match original.report.outcome {
+        Verdict::Pass => return Err(Error::Passes),
+        Verdict::Vacuous(_) => return Err(Error::Vacuous(Box::new(original.report.outcome))),
+        _ => {}
     }
     let mut trials = Trials::new(original, options.clone());
     let mut shrinker = Shrinker::<S>::new(Mode::Playing(&mut trials, replayer), scenario);
@@ -261,7 +267,7 @@ impl<'a, S: System> Shrinker<'a, S> {
         trials.progress.say(size.line());
         if let Some(directory) = &trials.options.steps {
             let path = directory.join(format!("{:04}.json", self.steps));
-            self.failure = Trace::<S>::new(self.best.clone(), report.digest, report.outcome).save(&path).err();
+            self.failure = Trace::<S>::of_run(self.best.clone(), &report).save(&path).err();
         }
         Some(index)
     }
@@ -270,7 +276,7 @@ impl<'a, S: System> Shrinker<'a, S> {
 impl<S: System> Shrunk<S> {
     /// The trace of the small scenario.
     pub fn trace(&self) -> Trace<S> {
-        Trace::new(self.scenario.clone(), self.report.digest.clone(), self.report.outcome.clone())
+        Trace::of_run(self.scenario.clone(), &self.report)
     }
 
     /// The file of that trace, with its steadiness, which `verify` later shows as the failures before.

@@ -37,7 +37,7 @@ impl Counter {
         self.0.iter().any(|(writer, count)| *count > other.of(writer))
     }
 
-    fn of(&self, writer: &str) -> u64 {
+    pub fn of(&self, writer: &str) -> u64 {
         self.0.get(writer).copied().unwrap_or(0)
     }
 }

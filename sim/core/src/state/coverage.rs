@@ -1,4 +1,4 @@
-//! What the universes of the latest revision have reached, and what earlier revisions reached more often.
+//! What the universes of the latest revision and its [inputs](super::inputs) have reached, and what earlier revisions reached more often.
 //!
 //! Of the earlier revisions, each probe keeps only its best share of the universes. That is small, and shows a slow decline too.
 
@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Stamp;
 use super::counter::{Counter, Counters};
+use super::inputs::Inputs;
+use crate::account::Account;
 use crate::branch::PLANTED;
 use crate::overlaps;
 use crate::sweep::statistics::wilson;
@@ -26,6 +28,11 @@ pub(super) struct Coverage {
     /// How many universes have passed each probe.
     pub probes: Counters,
     best: BTreeMap<String, Share>,
+    /// By writer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    accounts: BTreeMap<String, Account>,
+    #[serde(default, skip_serializing_if = "Inputs::is_empty")]
+    pub inputs: Inputs,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -51,8 +58,8 @@ pub(super) struct RareProbe {
 
 impl Coverage {
     /// Begins a sweep of a program that has these probes.
-    pub fn begin(&mut self, stamp: &Stamp, probes: &[String]) {
-        let mut empty = Self { stamp: stamp.clone(), ..Self::default() };
+    pub fn begin(&mut self, stamp: &Stamp, inputs: Inputs, probes: &[String]) {
+        let mut empty = Self { stamp: stamp.clone(), inputs, ..Self::default() };
         for probe in probes {
             empty.probes.add(probe, "", 0);
         }
@@ -61,6 +68,10 @@ impl Coverage {
 
     pub fn add(&mut self, writer: &str, run: &Run) {
         self.universes.add(writer, 1);
+        self.inputs.add(&run.files);
+        if !run.account.is_empty() {
+            self.accounts.entry(writer.into()).or_default().add(&run.account);
+        }
         for (checker, comparisons) in &run.checks {
             self.checks.add(checker, writer, *comparisons);
         }
@@ -73,7 +84,14 @@ impl Coverage {
         if earlier.stamp > self.stamp {
             std::mem::swap(self, &mut earlier);
         }
-        if earlier.stamp.revision == self.stamp.revision {
+        if earlier.stamp.key() == self.stamp.key() {
+            for (writer, account) in std::mem::take(&mut earlier.accounts) {
+                // The account of a writer only grows, so the one with more universes includes the other.
+                if earlier.universes.of(&writer) > self.universes.of(&writer) {
+                    self.accounts.insert(writer, account);
+                }
+            }
+            self.inputs.merge(earlier.inputs);
             self.universes.merge(&earlier.universes);
             self.checks.merge(earlier.checks);
             self.probes.merge(earlier.probes);
@@ -85,6 +103,13 @@ impl Coverage {
         for (name, share) in earlier.best {
             self.keep_if_best(name, share);
         }
+    }
+
+    /// The sum of all writers.
+    pub fn account(&self) -> Account {
+        let mut sum = if self.inputs.is_empty() { Account::of_sums(&self.checks.totals()) } else { Account::default() };
+        self.accounts.values().for_each(|account| sum.add(account));
+        sum
     }
 
     pub fn forget_until(&mut self, unix_ms: u64) {

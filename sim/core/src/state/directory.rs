@@ -23,8 +23,8 @@ use super::{Excuses, LastSweep, Review, State};
 use crate::host::WallClock;
 use crate::saved::Saved;
 
-/// The format that this version writes and reads.
-const FORMAT: u32 = 1;
+/// The format that this version writes. Format 1 lacks only the inputs and the accounts, which have defaults.
+const FORMAT: u32 = 2;
 
 const STATE: &str = "state.json";
 pub(super) const PAGE: &str = "index.html";
@@ -253,8 +253,8 @@ fn load(directory: &Path) -> anyhow::Result<State> {
     let file = Saved::read(&path)?;
     let Header { format } = serde_json::from_slice(file.json()).with_context(|| damaged(&path))?;
     ensure!(
-        format == FORMAT,
-        "{} has format {format}, but this version reads format {FORMAT}: use a newer version",
+        (1..=FORMAT).contains(&format),
+        "{} has format {format}, but this version reads formats 1 to {FORMAT}: use a newer version",
         path.display()
     );
     let stored: Stored<State> = serde_json::from_slice(file.json()).with_context(|| damaged(&path))?;

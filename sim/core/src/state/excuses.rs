@@ -10,6 +10,7 @@ use commands::files;
 
 use super::group::Group;
 use super::review::GroupRow;
+use super::symptom::Symptom;
 use crate::hardware::spelling::suggest;
 
 #[derive(Default)]
@@ -53,8 +54,9 @@ impl Excuses {
     }
 
     /// Whether one failure of a group is excused.
-    pub(super) fn covers(&self, id: &str, group: &Group, signature: &str) -> bool {
-        if group.symptom.is_broad() { self.find(signature).is_some() } else { self.reason(id, group).is_some() }
+    pub(super) fn covers(&self, id: &str, symptom: &Symptom, signature: &str) -> bool {
+        if symptom.is_broad() { self.find(signature) } else { self.find(id).or_else(|| self.find(&symptom.name())) }
+            .is_some()
     }
 
     /// Names the excuses that excuse nothing. That is no error, because a young state may not have met their groups yet.

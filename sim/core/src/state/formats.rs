@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 
 use html_escape::encode_text;
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::review::{GroupRow, Review, Status};
-use crate::brief::Detail;
+use crate::brief::{Detail, UNTESTED, qualifier};
 use crate::report::number;
 use crate::sweep::github::{data, property};
+use crate::sweep::junit;
 use crate::sweep::statistics::{Round, percent};
 use crate::sweep::text::by_name;
 
@@ -54,7 +55,7 @@ impl GroupRow {
             .collect()
     }
 
-    fn account(&self, detail: Detail) -> String {
+    fn details(&self, detail: Detail) -> String {
         let mut text = String::new();
         let (first, last) = (&self.first_revision, &self.last_revision);
         detail.row(&mut text, "failed", &format!("{}; first in {first}, last in {last}", self.frequency()), 3);
@@ -98,8 +99,9 @@ impl Review {
         let Self { state, played, revision, .. } = self;
         let (new, known, excused) = (self.count(Status::New), self.count(Status::Known), self.excused());
         format!(
-            "{} sweep state={state} played={played} rev={revision} new={new} known={known} excused={excused}",
-            self.verdict()
+            "{} sweep state={state} played={played} rev={revision} new={new} known={known} excused={excused}{}",
+            self.verdict(),
+            qualifier(self.untested.len())
         )
     }
 
@@ -108,16 +110,21 @@ impl Review {
         let hidden =
             if detail == Detail::Full { 0 } else { self.count(Status::NoLongerSeen).saturating_sub(CLOSED_GROUPS) };
         for group in &self.groups[..self.groups.len() - hidden] {
-            let _ = writeln!(text, "{}\n{}", group.title(), group.account(detail));
+            let _ = writeln!(text, "{}\n{}", group.title(), group.details(detail));
         }
         let mut row = |lines, label: &str, value: &str| detail.row(&mut text, label, value, lines);
-        let of_revision = self.revisions.iter().find(|row| row.revision == self.revision).map_or(0, |row| row.played);
         let [now, of_revision, all] =
-            [self.played, of_revision, self.revisions.iter().map(|row| row.played).sum()].map(number);
+            [self.played, self.played_now(), self.revisions.iter().map(|row| row.played).sum()].map(number);
         row(2, "sweep", &self.subject);
-        row(1, "seeds", &format!("{now} new, {of_revision} in this revision, {all} in all"));
+        row(1, "seeds", &format!("{now} new, {of_revision} with this revision and these inputs, {all} in all"));
         row(1, "groups", &self.group_counts());
         row(2, "checked", &by_name(&self.checks));
+        for (place, line) in self.account.lines().iter().enumerate() {
+            row(0, if place == 0 { "account" } else { "" }, line);
+        }
+        if !self.untested.is_empty() {
+            row(2, UNTESTED, &self.untested.join("; "));
+        }
         let (silent, rare) = (self.silent_probes(), self.rare.iter().map(|probe| probe.name.as_str()).collect());
         for (label, names) in [("not reached", silent), ("become rare", rare)] {
             if !names.is_empty() {
@@ -138,8 +145,8 @@ impl Review {
     pub fn junit(&self) -> Result<String, quick_junit::SerializeError> {
         let mut suite = TestSuite::new("sweep");
         suite.add_property(("revision", self.revision.as_str()));
-        let failure = || TestCaseStatus::non_success(NonSuccessKind::Failure);
-        let mut status = if self.problems.is_empty() { TestCaseStatus::success() } else { failure() };
+        let error = TestCaseStatus::non_success(NonSuccessKind::Error);
+        let mut status = if self.problems.is_empty() { TestCaseStatus::success() } else { error };
         status.set_type("sweep").set_message(self.problems.join("; "));
         let mut whole = TestCase::new("universes", status);
         whole.set_classname("sweep").set_system_out(self.text(Detail::Full));
@@ -148,17 +155,15 @@ impl Review {
             let mut status = match &group.excuse {
                 _ if !group.is_open() => TestCaseStatus::success(),
                 Some(_) => TestCaseStatus::skipped(),
-                None => failure(),
+                None => junit::status_of(&group.outcome),
             };
-            status.set_type(group.status.text()).set_description(group.account(Detail::Full));
+            status.set_type(group.status.text()).set_description(group.details(Detail::Full));
             status.set_message(group.excuse.as_deref().unwrap_or(group.message()));
             let mut case = TestCase::new(format!("{} {}", group.id, group.name), status);
             case.set_classname("sweep.groups");
             suite.add_test_case(case);
         }
-        let mut report = Report::new("sim");
-        report.add_test_suite(suite);
-        report.to_string()
+        junit::xml(suite)
     }
 
     pub fn github_commands(&self) -> String {
@@ -167,7 +172,7 @@ impl Review {
         };
         let problems = self.problems.iter().map(|problem| command("error", "sweep", problem));
         let failing = self.groups.iter().filter(|group| group.fails_the_sweep());
-        let groups = failing.map(|group| command("error", &group.title(), &group.account(Detail::Full)));
+        let groups = failing.map(|group| command("error", &group.title(), &group.details(Detail::Full)));
         problems
             .chain(groups)
             .chain(self.warnings.iter().map(|warning| command("warning", "excuse", warning)))

@@ -3,6 +3,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | [`seeds`], [`group`], [`coverage`] | the parts of a [`State`] |
+//! | [`inputs`] | notices an edited scenario or a changed program, which begins a new count |
 //! | [`symptom`] | says which failures belong together |
 //! | [`directory`] | keeps a state in files, and merges directories |
 //! | [`sweep`] | replays the open groups, and plays new seeds |
@@ -17,6 +18,7 @@ mod directory;
 mod excuses;
 mod formats;
 mod group;
+pub(crate) mod inputs;
 mod page;
 mod review;
 mod seeds;
@@ -49,6 +51,7 @@ struct State {
     last_sweep: Option<LastSweep>,
     /// By their ids.
     groups: BTreeMap<String, Group>,
+    /// By [`Stamp::key`].
     revisions: BTreeMap<String, Revision>,
     seeds: PlayedSeeds,
     coverage: Coverage,
@@ -69,6 +72,16 @@ struct LastSweep {
 struct Stamp {
     unix_ms: u64,
     revision: String,
+    /// The name of its [inputs]. Format 1 has none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    inputs: String,
+}
+
+impl Stamp {
+    /// Sweeps with the same key add up their counts. The name of a revision has no space.
+    fn key(&self) -> String {
+        format!("{} {}", self.revision, self.inputs).trim_end().into()
+    }
 }
 
 #[derive(Serialize, Deserialize)]

@@ -29,13 +29,13 @@ impl Review {
              <p><b class=\"badge {colour}\">{verdict}</b> at revision <code>{revision}</code>. Groups: {}.</p>\n",
             self.group_counts()
         );
-        for note in self.problems.iter().chain(&self.warnings) {
+        for note in self.problems.iter().chain(&self.untested).chain(&self.warnings) {
             let _ = writeln!(page, "<p class=\"note\">{}</p>", encode_text(note));
         }
         let columns = ["Status", "Group", "Failed seeds", "First revision", "Last revision", "Files"];
         page += &section("Groups of failures", columns, self.groups.iter().map(group_cells), "No universe has failed.");
         let most = self.revisions.iter().map(|row| row.played).max().unwrap_or(0);
-        let columns = ["Revision", "Last sweep (UTC)", "Played", "Failed", "Lowest seed", "Highest seed"];
+        let columns = ["Revision", "Inputs", "Last sweep (UTC)", "Played", "Failed", "Lowest seed", "Highest seed"];
         let rows = self.revisions.iter().map(|row| revision_cells(row, most));
         page += &section("Seeds of each revision", columns, rows, "No seed was played.");
         if !self.probes.is_empty() {
@@ -121,10 +121,11 @@ fn group_cells(group: &GroupRow) -> [String; 6] {
     ]
 }
 
-fn revision_cells(row: &RevisionRow, most_played: u64) -> [String; 6] {
+fn revision_cells(row: &RevisionRow, most_played: u64) -> [String; 7] {
     let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(row.unix_ms));
     [
         code(&row.revision),
+        code(&row.inputs),
         time.to_string().replace(['T', 'Z'], " "),
         format!("<meter max=\"{most_played}\" value=\"{}\"></meter> {}", row.played, number(row.played)),
         number(row.failed),

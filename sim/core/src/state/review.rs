@@ -11,10 +11,11 @@ use super::coverage::RareProbe;
 use super::directory::{PAGE, report_name, trace_name};
 use super::group::{Example, Group};
 use super::{Directory, Excuses, LastSweep};
+use crate::account::Account;
 use crate::program;
 use crate::sweep::Shard;
-use crate::sweep::figures::{NEEDED_CHECKS, VACUOUS};
-use crate::verdict::Verdict;
+use crate::sweep::figures::untested;
+use crate::verdict::{Verdict, exit_code_of};
 
 #[derive(Serialize)]
 pub(crate) struct Review {
@@ -22,11 +23,15 @@ pub(crate) struct Review {
     pub(super) page: String,
     pub(super) subject: String,
     pub(super) revision: String,
+    /// The name of the [inputs](super::inputs) of the latest sweep.
+    pub(super) inputs: String,
     /// How many seeds this sweep or merge has added.
     pub(super) played: u64,
     pub exit_code: u8,
     /// Why the sweep fails, beside its groups.
     pub(super) problems: Vec<String>,
+    /// What qualifies a pass.
+    pub(super) untested: Vec<String>,
     pub(super) warnings: Vec<String>,
     /// The most urgent first.
     pub(super) groups: Vec<GroupRow>,
@@ -34,6 +39,8 @@ pub(crate) struct Review {
     pub(super) revisions: Vec<RevisionRow>,
     /// The comparisons of each checker in the latest revision.
     pub(super) checks: BTreeMap<String, u64>,
+    /// How often its universes have exercised each thing that the user has written.
+    pub(super) account: Account,
     /// How many universes of the latest revision have passed each probe.
     pub(super) probes: BTreeMap<String, u64>,
     pub(super) rare: Vec<RareProbe>,
@@ -74,6 +81,7 @@ pub(super) struct GroupRow {
 #[derive(Serialize)]
 pub(super) struct RevisionRow {
     pub revision: String,
+    pub inputs: String,
     pub unix_ms: u64,
     pub played: u64,
     pub failed: u64,
@@ -150,8 +158,9 @@ impl Review {
             let closed_after = (!group.is_open()).then(|| Reverse(state.groups[&group.id].last.unix_ms));
             (!group.fails_the_sweep(), group.status, closed_after, Reverse(group.count))
         });
-        let revisions = state.revisions.iter().map(|(name, revision)| RevisionRow {
-            revision: name.clone(),
+        let revisions = state.revisions.iter().map(|(key, revision)| RevisionRow {
+            revision: key.split_once(' ').map_or(key.as_str(), |(name, _)| name).into(),
+            inputs: key.split_once(' ').map_or("", |(_, inputs)| inputs).into(),
             unix_ms: revision.unix_ms.max,
             played: revision.played.total(),
             failed: revision.failed.total(),
@@ -163,9 +172,12 @@ impl Review {
             page: directory.path.join(PAGE).display().to_string(),
             subject: state.subject.clone(),
             revision: state.coverage.stamp.revision.clone(),
+            inputs: state.coverage.stamp.inputs.clone(),
             played,
             exit_code: 0,
             problems: Vec::new(),
+            untested: Vec::new(),
+            account: state.coverage.account(),
             warnings: excuses.warnings(&groups),
             groups,
             revisions: revisions.collect(),
@@ -184,15 +196,19 @@ impl Review {
     }
 
     fn judge(&mut self, sweeps: &[LastSweep], partial: bool) {
-        let failing = self.groups.iter().filter(|group| group.fails_the_sweep());
-        let mut codes: BTreeSet<u8> = failing.map(|group| group.outcome.exit_code()).collect();
+        let failing = self.groups.iter().filter(|group| group.fails_the_sweep()).map(|group| &group.outcome);
+        let is_broken = failing.clone().any(Verdict::is_broken);
         let missing = missing_shards(sweeps);
         if self.revisions.is_empty() || (!sweeps.is_empty() && sweeps.iter().all(|sweep| !sweep.has_worked)) {
-            self.problems.push("vacuous: no new seed was played".into());
+            let why = match self.played_now() {
+                0 if !self.revisions.is_empty() => {
+                    " with this revision and these inputs: leave out --seeds, or choose others"
+                }
+                _ => "",
+            };
+            self.problems.push(format!("vacuous: no new seed was played{why}"));
         } else if missing.is_empty() {
-            let untested =
-                NEEDED_CHECKS.iter().filter(|(name, _)| codes.is_empty() && self.checks.get(*name) == Some(&0));
-            self.problems.extend(untested.map(|(_, why)| format!("vacuous: {why}")));
+            self.problems.extend(untested(&self.account).filter(|_| !is_broken));
             let silent = self.silent_probes();
             if sweeps.iter().any(|sweep| sweep.requires_probes) && !silent.is_empty() {
                 self.problems.push(format!(
@@ -202,14 +218,19 @@ impl Review {
                 ));
             }
         }
-        if codes.is_empty() && !self.problems.is_empty() {
-            codes.insert(VACUOUS);
-        }
         if !partial && !missing.is_empty() {
             self.problems.push(format!("missing shards: {}", missing.join(", ")));
-            codes.insert(1);
         }
-        self.exit_code = if codes.len() > 1 { 1 } else { codes.pop_first().unwrap_or(0) };
+        self.exit_code = exit_code_of(failing, !is_broken && !self.problems.is_empty());
+        if self.exit_code == 0 {
+            self.untested = self.account.gaps();
+        }
+    }
+
+    /// How many seeds were played with the latest revision and its inputs.
+    pub(super) fn played_now(&self) -> u64 {
+        let is_latest = |row: &&RevisionRow| row.revision == self.revision && row.inputs == self.inputs;
+        self.revisions.iter().find(is_latest).map_or(0, |row| row.played)
     }
 }
 

@@ -65,7 +65,13 @@ impl Symptom {
         if !has_own_words {
             return Some(Self { kind, words: String::new(), line: None });
         }
-        let panic = std::iter::once(message).chain(evidence).find_map(|text| Self::of_panic(text));
+        // A program prints the message of its panic in the line after the place.
+        let with_next = |(place, line): (usize, &String)| match evidence.get(place + 1) {
+            Some(next) if line.ends_with(':') => format!("{line} {next}"),
+            _ => line.clone(),
+        };
+        let panic = Self::of_panic(message)
+            .or_else(|| evidence.iter().enumerate().map(with_next).find_map(|text| Self::of_panic(&text)));
         Some(panic.unwrap_or_else(|| {
             let alarm = evidence.iter().find_map(|line| {
                 let lower = line.to_ascii_lowercase();
@@ -146,6 +152,8 @@ mod tests {
         assert_eq!(panic("panicked at /home/me/redb/src/db.rs:1:1: no key \"k\""), "panic/redb/src/db.rs: no key");
         assert_eq!(panic("panicked at /rustc/5980/library/core/src/time.rs:1:1:"), "panic/library/core/src/time.rs");
         assert_eq!(name(Verdict::Safety, "bank", "", &[]), name(Verdict::Safety, "append", "", &[]));
+        let printed = ["thread 'main' panicked at src/log.rs:9:5:", "the log has a gap", "note: run with"];
+        assert_eq!(name(Verdict::Safety, "exec", "", &printed), "panic/src/log.rs: the log has a gap");
         assert_eq!(name(Verdict::Safety, "raft", "term 3", &[]), "safety/raft/x");
         assert_eq!(name(Verdict::Safety, "exec", "", &["hello", "KeyError: 'k'"]), "safety/exec/x: KeyError");
         assert_eq!(

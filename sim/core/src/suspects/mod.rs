@@ -24,7 +24,6 @@ use self::ranking::Comparison;
 use self::spectrum::Sign;
 use crate::host::{WallClock, interrupt};
 use crate::neighbours::Neighbours;
-use crate::odds::is_failure;
 use crate::report::{Report, row};
 use crate::verdict::Verdict;
 use crate::{Purpose, System, isolation};
@@ -68,7 +67,7 @@ enum Run {
 /// Ranks the suspects of a scenario with this outcome, and returns them below a title. There are no lines if no code is to blame, as for a
 /// broken rule of the user.
 pub fn lines<S: System>(scenario: &S::Scenario, outcome: &Verdict) -> Vec<String> {
-    if !is_failure(outcome) || matches!(outcome, Verdict::Rule(_) | Verdict::Determinism(_)) {
+    if !outcome.is_broken() || matches!(outcome, Verdict::Rule(_) | Verdict::Determinism(_)) {
         return Vec::new();
     }
     let neighbours = Neighbours::<S>::of(scenario);
@@ -156,7 +155,7 @@ fn rank(
         coverage.retain(|address| comparison.is_candidate(address));
         match observe(&coverage, run, if needs_audit { broken_rules(run) } else { Vec::new() }) {
             (Verdict::Pass, signs) => comparison.passing.add(signs),
-            (outcome, signs) if is_failure(&outcome) => comparison.failing.add(signs),
+            (outcome, signs) if outcome.is_broken() => comparison.failing.add(signs),
             _ => {}
         }
         progress.advance(1);

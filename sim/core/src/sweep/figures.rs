@@ -6,15 +6,22 @@ use std::ops::Range;
 use engine_base::check;
 
 use super::{Failure, Histogram, Part, Shard};
+use crate::account::Account;
 use crate::digest::Digest;
 use crate::report::Counts;
+use crate::verdict::exit_code_of;
 
-/// The exit code of a sweep that tested nothing. It equals that of a vacuous run.
-pub(crate) const VACUOUS: u8 = 5;
+/// How many items a problem names.
+const NAMED_ITEMS: usize = 3;
 
-/// The checks that count what a scenario file is about. One run may miss a rare branch, but a sweep needs each that it lists.
-pub(crate) const NEEDED_CHECKS: [(&str, &str); 2] =
-    [("your writes", "no write of your scripts has committed"), ("your rules", "none of your rules was reached")];
+/// Why a sweep with this account is vacuous, if it is.
+pub(crate) fn untested(account: &Account) -> Option<String> {
+    let missing = account.missing();
+    let (named, others) = missing.split_at(missing.len().min(NAMED_ITEMS));
+    let others = if others.is_empty() { String::new() } else { format!("; and {} more items, see -v", others.len()) };
+    (!named.is_empty())
+        .then(|| format!("vacuous: {}{others}. Repair that, play more seeds, or mark it as `rare`", named.join("; ")))
+}
 
 /// The largest number that a summary may contain. Many readers of JSON round larger ones.
 const LARGEST: u64 = 1 << 53;
@@ -35,6 +42,7 @@ pub(super) struct Figures<'a> {
     pub scenarios: &'a BTreeMap<String, u64>,
     pub counts: &'a Counts,
     pub checks: &'a BTreeMap<String, u64>,
+    pub account: &'a Account,
     pub probes: &'a BTreeMap<String, u64>,
     pub require_probes: bool,
     pub cpu_us: u64,
@@ -93,12 +101,13 @@ impl<'a> Figures<'a> {
         silent.map(|(name, _)| name.as_str()).collect()
     }
 
-    /// What no universe has tested, although all have passed.
-    fn untested(&self, partial: bool) -> Vec<&'static str> {
-        if !self.failures.is_empty() || partial_probes(partial, self.parts) {
-            return Vec::new();
+    /// What qualifies a pass. Another shard may still exercise what this one has missed.
+    pub fn gaps(&self, partial: bool) -> Vec<String> {
+        match self.failures {
+            [] if partial_probes(partial, self.parts) => self.account.gaps(),
+            [] => self.account.tolerated(),
+            _ => Vec::new(),
         }
-        NEEDED_CHECKS.iter().filter(|(name, _)| self.checks.get(*name) == Some(&0)).map(|(_, why)| *why).collect()
     }
 
     pub fn problems(&self, partial: bool) -> Vec<String> {
@@ -108,8 +117,9 @@ impl<'a> Figures<'a> {
         if self.played == 0 {
             problems.push("vacuous: no universe was played".to_string());
         }
-        for why in self.untested(partial) {
-            problems.push(format!("vacuous: {why}; a single seed names the lines that never ran"));
+        // A failure ends its run early, and may be the reason for what is missing.
+        if !self.failures.iter().any(|it| it.outcome.is_broken()) && !partial_probes(partial, self.parts) {
+            problems.extend(untested(self.account));
         }
         let silent = self.silent_probes();
         if self.require_probes && !partial_probes(partial, self.parts) && !silent.is_empty() {
@@ -131,20 +141,7 @@ impl<'a> Figures<'a> {
     }
 
     pub fn exit_code(&self, partial: bool) -> u8 {
-        let mut codes: BTreeSet<u8> = self.failures.iter().map(|failure| failure.outcome.exit_code()).collect();
-        let silent = self.require_probes && !partial_probes(partial, self.parts) && !self.silent_probes().is_empty();
-        if self.played == 0 || silent || !self.untested(partial).is_empty() {
-            codes.insert(VACUOUS);
-        }
-        if !partial && !self.missing().is_empty() {
-            codes.insert(1);
-        }
-        // If nothing is left after the first code, all failures agree.
-        match (codes.pop_first(), codes.is_empty()) {
-            (None, _) => 0,
-            (Some(code), true) => code,
-            (Some(_), false) => 1,
-        }
+        exit_code_of(self.failures.iter().map(|failure| &failure.outcome), !self.problems(partial).is_empty())
     }
 
     /// Checks a summary from a file. The error names the field that contradicts others.

@@ -21,7 +21,7 @@ impl Figures<'_> {
         }
         for failure in self.failures {
             let title = format!("{} seed={}", failure.outcome.signature(), failure.seed);
-            error(&title, &self.account(failure));
+            error(&title, &self.details(failure));
         }
         commands
     }
@@ -30,7 +30,7 @@ impl Figures<'_> {
         let (failed, played) = (self.failures.len(), self.played);
         let passed = self.exit_code(partial) == 0;
         let sign = if passed { "✅" } else { "❌" };
-        let mut text = format!("### {sign} Sweep: {failed} of {played} universes failed\n\n");
+        let mut text = format!("### {sign} Sweep: {} of {played} universes failed\n\n", self.broken());
         for problem in self.problems(partial) {
             let _ = writeln!(text, "**{}**\n", encode_text(&problem));
         }
@@ -41,7 +41,7 @@ impl Figures<'_> {
             encode_text(&self.line(partial))
         );
         for (place, failure) in self.failures.iter().enumerate() {
-            let (title, account) = (failure.outcome.signature(), self.account(failure));
+            let (title, account) = (failure.outcome.signature(), self.details(failure));
             let (title, account) = (encode_text(&title), encode_text(&account));
             let seed = failure.seed;
             let block = format!(

@@ -11,7 +11,7 @@
 mod branching;
 pub(crate) mod figures;
 pub(crate) mod github;
-mod junit;
+pub(crate) mod junit;
 mod merge;
 pub(crate) mod rarity;
 pub mod results;

@@ -13,11 +13,12 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Failure, Summary, trace_name};
 use crate::System;
+use crate::account::Account;
 use crate::saved::{self, Saved};
 use crate::trace::{self, Trace};
 
 /// The format that this version writes. It also reads older ones.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 /// How many traces one sweep puts into its results. Those of the smallest seeds come first.
 const MAX_TRACES: usize = 100;
@@ -132,8 +133,11 @@ impl<S: System> Results<S> {
         }
         saved::check_field(system.as_deref(), S::NAME)
             .map_err(|reason: serde_json::Error| Error::Unfit { path: path.into(), reason: reason.to_string() })?;
-        let Stored::<_, OtherTraces> { summary, traces, other_traces, .. } =
+        let Stored::<Summary<S>, OtherTraces> { mut summary, traces, other_traces, .. } =
             serde_json::from_slice(json).map_err(malformed)?;
+        if format < 3 {
+            summary.account = Account::of_sums(&summary.checks);
+        }
         // A trace within the results has a format of its own.
         let parse = |(seed, trace): (u64, serde_json::Value)| match Trace::parse(&Saved::in_memory(&trace.to_string()))
         {
@@ -143,7 +147,7 @@ impl<S: System> Results<S> {
         let traces = traces.into_iter().map(parse).collect::<Result<_, _>>()?;
         let results = Self { format, summary, traces, other_traces };
         results.check().map_err(|reason| Error::Invalid { path: path.into(), reason })?;
-        Ok(results)
+        Ok(Self { format: FORMAT, ..results })
     }
 
     fn check(&self) -> Result<(), String> {

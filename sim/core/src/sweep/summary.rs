@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::figures::Figures;
 use super::{Histogram, Shard};
 use crate::System;
+use crate::account::Account;
 use crate::brief::Detail;
 use crate::overlaps::all_pairs;
 use crate::report::{Counts, Report};
@@ -65,6 +66,9 @@ pub struct Summary<S: System> {
     pub counts: Counts,
     /// The number of comparisons by checker.
     pub checks: BTreeMap<String, u64>,
+    /// How often each thing that the user has written was exercised.
+    #[serde(default, skip_serializing_if = "Account::is_empty")]
+    pub account: Account,
     /// How often each probe was passed. Includes probes that never were.
     pub probes: BTreeMap<String, u64>,
     /// Whether a probe that was never passed fails the sweep.
@@ -112,6 +116,7 @@ impl<S: System> Summary<S> {
         for (checker, comparisons) in &report.checks {
             *self.checks.entry(checker.clone()).or_default() += comparisons;
         }
+        self.account.add(&report.account);
         // The report has only the probes that were passed.
         if self.probes.is_empty() {
             self.probes = declared_probes::<S>(&self.overrides).into_iter().map(|name| (name, 0)).collect();
@@ -139,6 +144,7 @@ impl<S: System> Summary<S> {
             scenarios,
             counts,
             checks,
+            account,
             probes,
             require_probes,
             cpu_us,
@@ -165,6 +171,7 @@ impl<S: System> Summary<S> {
         for (checker, comparisons) in checks {
             *self.checks.entry(checker).or_default() += comparisons;
         }
+        self.account.add(&account);
         for (probe, passes) in probes {
             *self.probes.entry(probe).or_default() += passes;
         }
@@ -204,6 +211,7 @@ impl<S: System> Summary<S> {
             scenarios: &self.scenarios,
             counts: &self.counts,
             checks: &self.checks,
+            account: &self.account,
             probes: &self.probes,
             require_probes: self.require_probes,
             cpu_us: self.cpu_us,
@@ -225,8 +233,7 @@ impl<S: System> Summary<S> {
         self.figures().problems(partial)
     }
 
-    /// Returns the exit code of the failures if all have the same, else 1. A sweep that played nothing is vacuous.
-    /// Without `partial`, missing shards give exit code 1.
+    /// See [`exit_code_of`](crate::verdict::exit_code_of). A sweep with [problems](Summary::problems) is vacuous.
     pub fn exit_code(&self, partial: bool) -> u8 {
         self.figures().exit_code(partial)
     }

@@ -59,7 +59,7 @@ impl<'a, S: System> Tally<'a, S> {
             summary,
             clock: WallClock::start(),
             progress,
-            announce: |failure| eprintln!("{}", failure.line()),
+            announce: |failure| commands::note!("{}", failure.line()),
             max_failures: None,
         }
     }
@@ -111,10 +111,9 @@ impl<'a, S: System> Tally<'a, S> {
         if report.outcome.is_pass() {
             self.progress.advance(1);
         } else {
-            let Report { seed, scenario: name, outcome, digest, .. } = report;
-
-            let path = self.options.failures.join(trace_name(S::NAME, seed, guided));
-            universe().save(digest, outcome.clone(), &path)?;
+            let path = self.options.failures.join(trace_name(S::NAME, report.seed, guided));
+            universe().save(&report, &path)?;
+            let Report { seed, scenario: name, outcome, .. } = report;
             let revision = program::this().revision.to_string();
             let failure = Failure { seed, scenario: name, revision, outcome, trace: path, guided };
             self.progress.aside(|| (self.announce)(&failure));

@@ -10,7 +10,7 @@ use super::Failure;
 use super::figures::Figures;
 use super::statistics::{Round, percent, rule_of_three, wilson};
 use super::summary::VARIATION;
-use crate::brief::Detail;
+use crate::brief::{Detail, UNTESTED, qualifier};
 use crate::overlaps::{PREFIX, with_missing_pairs};
 use crate::report::{faults, number, seconds};
 use crate::{caveats, program};
@@ -56,7 +56,11 @@ impl Figures<'_> {
         let mut text = String::new();
         let mut row = |lines, label: &str, value: String| detail.row(&mut text, label, &value, lines);
         row(1, "sweep", self.swept());
-        row(1, "universes", format!("{} played, {} failed", number(self.played), number(self.failures.len() as u64)));
+        let untested = match self.failures.len() as u64 - self.broken() {
+            0 => String::new(),
+            count => format!(", {} tested too little", number(count)),
+        };
+        row(1, "universes", format!("{} played, {} failed{untested}", number(self.played), number(self.broken())));
         if self.skipped > 0 {
             let why = match self.failures {
                 _ if self.interrupted => "the sweep was interrupted",
@@ -97,6 +101,12 @@ impl Figures<'_> {
         let under = number(counts.committed_under_fault);
         row(0, "", format!("{} writes committed, {under} of them while something was wrong", number(counts.committed)));
         row(4, "checked", by_name(self.checks));
+        for (place, line) in self.account.lines().into_iter().enumerate() {
+            row(0, if place == 0 { "account" } else { "" }, line);
+        }
+        if let gaps @ [_, ..] = &self.gaps(partial)[..] {
+            row(2, UNTESTED, gaps.join("; "));
+        }
         for line in caveats::lines(self.probes).filter(|_| self.failures.is_empty()) {
             row(3, caveats::LABEL, line);
         }
@@ -112,7 +122,7 @@ impl Figures<'_> {
             row(1, "overlaps", reached(&Vec::from_iter(&with_missing_pairs(&pairs)), "pairs met"));
         }
         row(1, "determinism", self.determinism());
-        if self.fresh_seeds() > 0 {
+        if self.tested_seeds() > 0 && (self.broken() > 0 || self.problems(partial).is_empty()) {
             row(2, "confidence", self.confidence());
         }
         text
@@ -141,7 +151,8 @@ impl Figures<'_> {
         let shards = if shards.is_empty() { String::new() } else { format!(" shard={}", shards.join(",")) };
         let revisions = self.revisions().into_iter().collect::<Vec<_>>().join(",");
         let (seeds, played, digest) = (ranges.join(","), self.played, self.digest);
-        format!("{verdict} sweep seeds={seeds}{shards} played={played} rev={revisions} digest={digest}")
+        let qualifier = qualifier(self.gaps(partial).len());
+        format!("{verdict} sweep seeds={seeds}{shards} played={played} rev={revisions} digest={digest}{qualifier}")
     }
 
     /// Describes the seeds and shards that were swept.
@@ -201,15 +212,20 @@ impl Figures<'_> {
         format!("{} of {} universes played twice{found}", number(self.twice), number(self.played))
     }
 
-    /// The universes that are independent draws, unlike the variations of a guided sweep.
-    fn fresh_seeds(&self) -> u64 {
-        self.played.saturating_sub(self.scenarios.get(VARIATION).copied().unwrap_or(0))
+    pub(super) fn broken(&self) -> u64 {
+        self.failures.iter().filter(|failure| failure.outcome.is_broken()).count() as u64
     }
 
-    /// Estimates the failure rate of all universes like these. At least one fresh seed must have been played.
+    /// The universes that have passed or failed, and that are independent draws, unlike the variations of a guided sweep.
+    fn tested_seeds(&self) -> u64 {
+        let untested = self.failures.iter().filter(|it| !it.guided && !it.outcome.is_broken()).count() as u64;
+        self.played.saturating_sub(self.scenarios.get(VARIATION).copied().unwrap_or(0)).saturating_sub(untested)
+    }
+
+    /// Estimates the failure rate of all universes like these. At least one seed must have been tested.
     pub(super) fn confidence(&self) -> String {
-        let (played, failed) =
-            (self.fresh_seeds(), self.failures.iter().filter(|failure| !failure.guided).count() as u64);
+        let failed = self.failures.iter().filter(|it| !it.guided && it.outcome.is_broken()).count() as u64;
+        let played = self.tested_seeds();
         if failed == 0 {
             let bound = percent(rule_of_three(played), Round::Up);
             return format!(

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::pool::{Limits, Pool};
 pub(crate) use self::serve::{Connection, Player};
+use crate::account::Account;
 use crate::branch::Branch;
 use crate::report::{Counts, Report};
 use crate::verdict::Verdict;
@@ -52,6 +53,8 @@ pub(crate) enum Source {
     Json(String),
     /// The same operations and faults, with the random choices of another seed.
     Neighbour(Box<Self>, u64),
+    /// The same universe, which goes on [past](crate::System::past) this excused finding.
+    Past(Box<Self>, Verdict),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -94,7 +97,10 @@ pub(crate) struct Run {
     /// The content of a failure's trace. It is missing if even drawing the scenario costs a worker.
     pub trace: Option<String>,
     pub checks: Vec<(String, u64)>,
+    pub account: Account,
     pub probes: BTreeMap<String, u64>,
+    /// The files that the programs under test have opened.
+    pub files: Vec<PathBuf>,
     /// The checkers that had nothing to compare.
     pub idle: BTreeSet<String>,
     scenario: String,
@@ -105,13 +111,15 @@ pub(crate) struct Run {
 
 impl Run {
     fn new(system: &str, report: Report, trace: Option<String>) -> Self {
-        let Report { scenario, outcome, digest, counts, checks, probes, cpu_us, .. } = report;
+        let Report { scenario, outcome, digest, counts, checks, account, probes, cpu_us, .. } = report;
         Self {
             system: system.into(),
             outcome,
             trace,
             checks,
+            account,
             probes,
+            files: Vec::new(),
             idle: BTreeSet::new(),
             scenario,
             digest,
@@ -121,8 +129,8 @@ impl Run {
     }
 
     pub fn into_report(self, seed: u64) -> Report {
-        let Self { scenario, outcome, digest, counts, checks, probes, cpu_us, .. } = self;
-        Report { outcome, digest, counts, checks, probes, cpu_us, ..Report::new(seed, &scenario) }
+        let Self { scenario, outcome, digest, counts, checks, account, probes, cpu_us, .. } = self;
+        Report { outcome, digest, counts, checks, account, probes, cpu_us, ..Report::new(seed, &scenario) }
     }
 }
 

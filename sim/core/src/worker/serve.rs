@@ -57,8 +57,9 @@ impl Player<'_> {
             }
             Request::Page { trace, replay } => return (self.page)(&Saved::read(trace)?, replay).map(Reply::Page),
         };
-        let trace = (!report.outcome.is_pass()).then(|| universe.trace(report.digest.clone(), report.outcome.clone()));
-        Ok(Reply::Run(Box::new(Run::new(universe.system(), report, trace.map(String::from_utf8).transpose()?))))
+        let trace = (!report.outcome.is_pass()).then(|| String::from_utf8(universe.trace(&report))).transpose()?;
+        let files = universe.opened_files(&report.digest);
+        Ok(Reply::Run(Box::new(Run { files, ..Run::new(universe.system(), report, trace) })))
     }
 
     fn universe(&self, source: &Source) -> anyhow::Result<Universe> {
@@ -68,6 +69,7 @@ impl Player<'_> {
             Source::Trace(path) => (self.load)(&Saved::read(path)?)?,
             Source::Json(trace) => (self.load)(&Saved::in_memory(trace))?,
             Source::Neighbour(source, seed) => self.universe(source)?.with_seed(*seed),
+            Source::Past(source, excused) => self.universe(source)?.past(excused).context("the run cannot go on")?,
         })
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn listen() -> io::Result<()> {
         // The frames of this handler come first.
         let functions = functions.iter().filter(|function| !function.starts_with("signal_hook"));
         for (depth, function) in functions.take(FUNCTIONS).enumerate() {
-            eprintln!("{} {function}", if depth == 0 { "it was stopped in" } else { "called by" });
+            commands::note!("{} {function}", if depth == 0 { "it was stopped in" } else { "called by" });
         }
         low_level::exit(1);
     };

@@ -18,6 +18,10 @@ pub struct Report {
     pub revision: String,
     /// The command that replays the run.
     pub replay: String,
+    /// A sentence, if the trace has recorded another verdict.
+    pub change: Option<String>,
+    /// What a run that has passed has not tested.
+    pub gaps: Vec<String>,
     /// The verdict as `sim` prints it.
     pub verdict_line: String,
     /// If true, the fields about the failure are empty.

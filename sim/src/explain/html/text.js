@@ -8,14 +8,12 @@ const capital = (words) => words.charAt(0).toUpperCase() + words.slice(1);
 const titled = (name) => capital(name.replace(/[-_]/g, ' ').trim());
 
 function fillHead() {
-  document.body.classList.add(run.passed ? 'passed' : 'failed');
+  document.body.classList.add(run.passed ? (run.change ? 'changed' : 'passed') : 'failed');
   write(element('badge'), run.passed ? 'pass' : run.class);
   write(element('title'), run.title);
-  write(element('anomaly'), run.passed ? 'Nothing was found' : titled(run.class === 'rule' ? `broken rule: ${run.anomaly}` : run.anomaly || run.class));
-  write(
-    element('message'),
-    run.message || (run.passed ? 'Every checker has judged this universe, and found nothing.' : ''),
-  );
+  write(element('anomaly'), run.passed ? (run.change ? 'The failure has not repeated' : 'Nothing was found') : titled(run.class === 'rule' ? `broken rule: ${run.anomaly}` : run.anomaly || run.class));
+  const passed = run.gaps.length ? `Untested: ${run.gaps.join('; ')}.` : 'Every checker has judged this universe, and found nothing.';
+  write(element('message'), [run.change, run.passed ? passed : run.message].filter(Boolean).join(' '));
   const fact = (name, value, go) => {
     const made = make('span', go ? 'link' : '', make('i', '', name), value);
     if (go) pressable(made, go);

@@ -64,7 +64,7 @@ fn debug(Arguments { path, command, script, json }: &Arguments) -> anyhow::Resul
         let line = match commands::text::decode(&line) {
             Ok(line) => line,
             Err(error) if is_person => {
-                eprintln!("{}: type the command again", error.problem());
+                commands::note!("{}: type the command again", error.problem());
                 "".into()
             }
             Err(error) => bail!("{origin}, line {number}: {}: write the commands in UTF-8", error.problem()),
@@ -77,7 +77,7 @@ fn debug(Arguments { path, command, script, json }: &Arguments) -> anyhow::Resul
                 Ok(Some(Reply::Table(rows))) => print(&table::text(&rows))?,
                 Ok(Some(Reply::Text(text))) => print(&(text + "\n"))?,
                 Ok(Some(Reply::Events(events))) => events.iter().try_for_each(|event| print(&format!("{event}\n")))?,
-                Err(why) if is_person => eprintln!("{why}"),
+                Err(why) if is_person => commands::note!("{why}"),
                 Err(why) => bail!("{origin}, line {number}: {line}: {why}"),
             }
         }

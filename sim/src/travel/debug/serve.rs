@@ -30,11 +30,11 @@ pub(super) fn start(port: u16, store: Memory, at_ns: u64) -> io::Result<(u16, Jo
             let store = store.clone();
             let talk = move |stream| {
                 TIME.set(START_MS + at_ns / 1_000_000);
-                talk(stream, store).unwrap_or_else(|error| eprintln!("a connection has ended: {error:#}"));
+                talk(stream, store).unwrap_or_else(|error| commands::note!("a connection has ended: {error:#}"));
             };
             let thread = Builder::new().stack_size(stacks::ANY_STATEMENT);
             if let Err(error) = stream.and_then(|stream| thread.spawn(move || talk(stream))) {
-                eprintln!("cannot take a connection: {error}");
+                commands::note!("cannot take a connection: {error}");
             }
         }
     };

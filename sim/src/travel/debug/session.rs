@@ -142,7 +142,7 @@ impl Session {
     /// If a script has begun to serve, goes on with that until the process is ended.
     pub fn keep_serving(mut self) {
         if let Some(server) = self.servers.pop() {
-            eprintln!("serving until Ctrl-C");
+            commands::note!("serving until Ctrl-C");
             server.join().expect("a listener does not panic");
         }
     }

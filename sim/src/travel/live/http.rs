@@ -17,11 +17,12 @@ pub(super) struct Server {
     port: u16,
 }
 
+/// A request that depends on the run can name the version that its page shows.
 pub(super) enum Asked {
     View,
-    Trace,
+    Trace(Option<u64>),
     /// With its JSON.
-    Wish(Vec<u8>),
+    Wish(Option<u64>, Vec<u8>),
 }
 
 pub(super) enum Page {
@@ -63,7 +64,7 @@ impl Server {
                 response.add_header(Header::from_bytes(name, value).expect("the header is ASCII"));
             }
             if let Err(error) = request.respond(response) {
-                eprintln!("the browser has not taken an answer: {error}");
+                commands::note!("the browser has not taken an answer: {error}");
             }
         }
     }
@@ -79,15 +80,16 @@ impl Server {
         }
         // A form of another page cannot have this type, also in a browser that names no origin.
         let is_json = header("Content-Type") == Some("application/json");
-        let path = request.url().split_once('?').map_or(request.url(), |(path, _)| path);
+        let (path, query) = request.url().split_once('?').unwrap_or((request.url(), ""));
+        let version = query.strip_prefix("version=").and_then(|number| number.parse().ok());
         match (request.method(), path) {
             (Method::Get, "/") => Ok(Asked::View),
-            (Method::Get, "/live.json") => Ok(Asked::Trace),
+            (Method::Get, "/live.json") => Ok(Asked::Trace(version)),
             (Method::Post, "/wish") if !is_json => Err((415, "the body must be application/json".to_owned())),
             (Method::Post, "/wish") => {
                 let mut body = Vec::new();
                 match request.as_reader().take(MAX_BODY as u64 + 1).read_to_end(&mut body) {
-                    Ok(0..=MAX_BODY) => Ok(Asked::Wish(body)),
+                    Ok(0..=MAX_BODY) => Ok(Asked::Wish(version, body)),
                     Ok(_) => Err((413, "the request is longer than 64 KiB".to_owned())),
                     Err(error) => Err((400, format!("cannot read the request: {error}"))),
                 }

@@ -62,7 +62,7 @@ async function wish(body) {
   isWaiting = true;
   say('…');
   try {
-    const response = await fetch('wish', {
+    const response = await fetch(`wish?version=${run.live.version}`, {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
       body: JSON.stringify(body),
@@ -141,6 +141,11 @@ function listenToVisitor() {
   });
   // Without that listener, the browser would submit the form itself, and leave the page.
   document.getElementById('peek')?.removeAttribute('disabled');
+  // Another tab may have changed the run meanwhile. Then this one cannot save or change it.
+  window.addEventListener('focus', async () => {
+    const response = await fetch(`live.json?version=${run.live.version}`).catch(() => null);
+    if (response && !response.ok) say(await response.text(), true);
+  });
   element('speed').addEventListener('change', () => travel(cursor.t));
   document.addEventListener('keydown', (event) => {
     if (event.key !== ' ' || /^(INPUT|SELECT|BUTTON)$/.test(/** @type {Element} */ (event.target).tagName)) return;
@@ -196,6 +201,7 @@ for (const id of /** @type {Field[]} */ (['victim', 'peer'])) {
 element('peer').value = String(nodes.at(-1));
 for (const [id, value] of Object.entries(kept.fields)) element(/** @type {Field} */ (id)).value = value;
 element('undo').disabled = !run.live.added.length;
+element('save').setAttribute('href', `live.json?version=${run.live.version}`);
 element('cut').disabled = nodes.length < 2;
 over.before(curtain);
 glides = false;

@@ -8,13 +8,13 @@ mod http;
 
 use std::path::PathBuf;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Args;
 use scenarios::file::parse_fault;
 use scenarios::{Fault, FaultKind, Scenario, When};
 use serde::Deserialize;
 use serde_json::json;
-use sim_core::command::{Choices, print};
+use sim_core::command::{Caption, Choices, print};
 use sim_core::trace::Trace;
 use sim_core::{System as _, program};
 
@@ -22,7 +22,7 @@ use self::http::{Asked, Page, Server};
 use crate::explain::narrate::moment;
 use crate::explain::recording::Recording;
 use crate::explain::{html, post_mortem};
-use crate::systems::{Cluster, cluster_overrides};
+use crate::systems::{Cluster, cluster_overrides, other_system};
 use sim_core::host::stacks;
 
 #[derive(Args)]
@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     /// A trace to play, instead of a seed
     #[arg(conflicts_with_all = ["seed", "Choices"])]
     trace: Option<PathBuf>,
-    /// The seed of the universe [default: 1]
+    /// The seed of the universe [default: the first one that draws a cluster]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     #[command(flatten)]
@@ -68,6 +68,8 @@ struct Visit {
     recording: Recording,
     /// How many of the last faults of the scenario the visitor has added.
     added: usize,
+    /// Counts the changes of the run. Each page names the one that it shows, because another tab may have changed the run since.
+    version: u64,
 }
 
 pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> anyhow::Result<u8> {
@@ -77,10 +79,10 @@ pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> any
     );
     let scenario = match trace {
         Some(path) => super::load(path)?,
-        None => Scenario::draw(seed.unwrap_or(1), &cluster_overrides(overrides)?),
+        None => draw(*seed, overrides)?,
     };
     let server = Server::bind(port.unwrap_or(0))?;
-    let mut visit = Visit { recording: Recording::of(scenario), added: 0 };
+    let mut visit = Visit { recording: Recording::of(scenario), added: 0, version: 0 };
     print(&format!("ready: http://{}/\n", server.address()))?;
     // The visitor's queries run on this thread.
     let serve = || server.serve(|asked| visit.answer(asked));
@@ -88,9 +90,26 @@ pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> any
     Ok(0)
 }
 
+/// The same universe as `sim --seed` with these options plays.
+fn draw(seed: Option<u64>, choices: &Choices) -> anyhow::Result<Scenario> {
+    let overrides = cluster_overrides(choices)?;
+    let other_system = |seed| other_system(seed, &overrides).filter(|_| choices.system.is_none());
+    let seed =
+        seed.or_else(|| (1..u64::MAX).find(|seed| other_system(*seed).is_none())).expect("a seed draws a cluster");
+    if let Some(system) = other_system(seed) {
+        bail!("seed {seed} draws the system `{system}`, and the live view shows only a cluster: add --system cluster");
+    }
+    Ok(Scenario::draw(seed, &overrides))
+}
+
 impl Visit {
     fn answer(&mut self, asked: Asked) -> Result<Page, String> {
         let Recording { scenario, report, .. } = &self.recording;
+        if let Asked::Trace(Some(version)) | Asked::Wish(Some(version), _) = asked
+            && version != self.version
+        {
+            return Err("another tab has changed this run: load the page again".to_owned());
+        }
         match asked {
             Asked::View => {
                 let added = &scenario.faults[scenario.faults.len() - self.added..];
@@ -98,11 +117,11 @@ impl Visit {
                     .iter()
                     .map(|fault| json!({"at_ns": fault.when.us().map(|us| us * 1_000), "text": fault.kind.to_string()}))
                     .collect();
-                let live = json!({"added": added, "peace_ns": self.peace_ns(), "checks": report.checks});
+                let live = json!({"added": added, "peace_ns": self.peace_ns(), "checks": report.checks, "version": self.version});
                 let data = post_mortem::data(
                     &self.recording,
                     self.recording.account(),
-                    &format!("{} replay live.json", program::command()),
+                    &Caption::new(&format!("{} replay live.json", program::command())),
                 );
                 Ok(Page::Html(html::render_live(
                     &data,
@@ -112,11 +131,11 @@ impl Visit {
                     include_str!("live.js"),
                 )))
             }
-            Asked::Trace => {
-                let trace = Trace::<Cluster>::new(scenario.clone(), report.digest.clone(), report.outcome.clone());
+            Asked::Trace(_) => {
+                let trace = Trace::<Cluster>::of_run(scenario.clone(), report);
                 Ok(Page::Json(serde_json::to_string_pretty(&trace).expect("a trace is plain data") + "\n"))
             }
-            Asked::Wish(body) => {
+            Asked::Wish(_, body) => {
                 let wish = serde_json::from_slice(&body)
                     .map_err(|error| format!("this is no request of the page: {error}"))?;
                 self.grant(wish).map(|answer| Page::Json(answer.to_string()))
@@ -138,7 +157,7 @@ impl Visit {
             Wish::Undo => {
                 self.added = self.added.checked_sub(1).ok_or("there is nothing to undo")?;
                 scenario.faults.pop();
-                self.recording = Recording::of(scenario);
+                (self.recording, self.version) = (Recording::of(scenario), self.version + 1);
                 return Ok(json!({}));
             }
             Wish::Send { at_ns, node, sql } => (at_ns, FaultKind::Statement { node, sql }),
@@ -157,6 +176,7 @@ impl Visit {
         scenario.faults.push(Fault { when: When::Time { us }, kind });
         scenario.validate().map_err(|error| error.to_string())?;
         (self.recording, self.added) = (Recording::of(scenario), self.added + 1);
+        self.version += 1;
         Ok(json!({}))
     }
 

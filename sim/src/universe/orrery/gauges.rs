@@ -57,7 +57,7 @@ pub fn read(
     if options.earlier_files {
         let (table, rows) = earlier::TABLE;
         let found = contents::count_rows(&store, store.applied(), table)?;
-        gauges.push(gauge("changed-earlier-rows", found.abs_diff(rows) as u64, 0));
+        gauges.push(gauge(super::EARLIER_ROWS, found.abs_diff(rows) as u64, 0));
     }
     if let StorageOptions::BitCask { compact_garbage_percent, compact_min_bytes } = options.storage {
         let status = store.storage().status();

@@ -44,6 +44,9 @@ pub use packet::Packet;
 use postgres::Dialer;
 pub(crate) use witness::OrreryWitness;
 
+/// The gauge of the table in the files of an earlier version.
+pub(super) const EARLIER_ROWS: &str = "changed-earlier-rows";
+
 const SNAPSHOT: &str = "raft/snapshot";
 
 pub struct Orrery {

@@ -15,7 +15,7 @@ use sim_hardware::faults::{FaultName, Selection};
 use super::job::{Job, Program, Word};
 use super::sweep::Seeds;
 use super::system::{Answer, Crash};
-use super::{LIMIT, Verdict, indented, print, resolve};
+use super::{LIMIT, Verdict, indented, resolve};
 use crate::crash::{Check, Fate, Finding, Kind, Plan, Report, Search, Stop};
 use crate::error::{Context, Error};
 use crate::recording::{Fault, Model, Names, ZeroTails};
@@ -125,7 +125,11 @@ impl Arguments {
         let searched = self.options.search(&job, job.run(seed, &inputs), twice, &progress)?;
         drop(progress);
         let folder = self.save.as_deref();
-        print(&if json { format!("{:#}\n", json!(searched)) } else { searched.text(&self.options, folder) })?;
+        commands::output::say(&if json {
+            format!("{:#}\n", json!(searched))
+        } else {
+            searched.text(&self.options, folder)
+        });
         for (number, finding) in searched.report.findings.iter().enumerate() {
             if let Some(place) = place(folder, number, finding) {
                 save(finding, &place).doing(format_args!("save an image in {}", place.display()))?;

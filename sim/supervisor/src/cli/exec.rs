@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use commands::files;
+use commands::output::{say, say_aside};
 use serde_json::json;
 use sim_core::report::Counts;
 use sim_core::verdict::Finding;
@@ -17,7 +18,7 @@ use crate::run::{Ending, Outcome, Run};
 use crate::{film, sandbox, tracer};
 
 const AFTER_HELP: &str = "Exit codes: 0 pass, 1 the program has failed, 2 usage or machine, 3 the program hangs, 4 two runs \
-differ, 6 the supervisor gave up.\n\nExamples:\n  sim exec --seed 1 -- python3 race.py\n  sim exec --seeds 0..100 --twice -- ./test.sh";
+differ, 5 a shell lacks a program, 6 the supervisor gave up.\n\nExamples:\n  sim exec --seed 1 -- python3 race.py\n  sim exec --seeds 0..100 --twice -- ./test.sh";
 
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
@@ -63,10 +64,10 @@ impl Arguments {
             files::write(path, film.as_bytes()).doing("save the film")?;
         }
         if json {
-            print(&answer.json)?;
+            say(&answer.json);
         } else {
             // Standard output belongs to the program.
-            eprint!("{}", answer.text);
+            say_aside(&answer.text);
         }
         Ok(answer.verdict)
     }
@@ -78,6 +79,8 @@ pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Opt
     let mut verdict = match ending {
         Ending::Exited(0) => Verdict::Pass,
         Ending::TimeIsUp | Ending::Stuck(_) if job.program.duration.is_some() => Verdict::Pass,
+        // With these codes, a shell says that it cannot run or find a program.
+        Ending::Exited(126 | 127) => Verdict::Vacuous,
         Ending::Exited(_) | Ending::Killed(_) => Verdict::Fail,
         Ending::TimeIsUp | Ending::Stuck(_) => Verdict::Liveness,
         Ending::Spins(_) | Ending::Unsupported(_) => Verdict::GaveUp,
@@ -118,6 +121,7 @@ pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Opt
     let anomaly = match ending {
         _ if verdict == Verdict::Determinism => "divergence",
         _ if excuse.is_some() => "refused-call",
+        Ending::Exited(126 | 127) => "missing-program",
         Ending::Exited(_) => "exited",
         Ending::Killed(_) => "killed",
         Ending::TimeIsUp => "time-is-up",

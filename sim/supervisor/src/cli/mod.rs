@@ -6,7 +6,6 @@ mod job;
 mod sweep;
 mod system;
 
-use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -66,8 +65,9 @@ pub fn main() -> ExitCode {
     let result = match Alone::parse() {
         Alone::Shared(command) => command.run(),
         Alone::Play => play_plans().map(|()| 0),
-        Alone::Diff { left, right } => crate::diff(&left, &right).and_then(|(text, same)| {
-            print(&text).map(|()| if same { Verdict::Pass } else { Verdict::Determinism } as u8)
+        Alone::Diff { left, right } => crate::diff(&left, &right).map(|(text, same)| {
+            commands::output::say(&text);
+            (if same { Verdict::Pass } else { Verdict::Determinism }) as u8
         }),
     };
     exit_code(result)
@@ -75,7 +75,7 @@ pub fn main() -> ExitCode {
 
 fn exit_code(result: Result<u8, Error>) -> ExitCode {
     ExitCode::from(result.unwrap_or_else(|error| {
-        eprintln!("error: {error}");
+        commands::note!("error: {error}");
         2
     }))
 }
@@ -131,10 +131,7 @@ fn resolve(path: &Path) -> Result<PathBuf, Error> {
 }
 
 fn print(text: &str) -> Result<(), Error> {
-    match std::io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-        result => result.doing("write to standard output"),
-    }
+    commands::output::print(text).doing("write to standard output")
 }
 
 fn indented(text: &str) -> String {

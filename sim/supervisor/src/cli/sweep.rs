@@ -11,6 +11,7 @@ use std::sync::{Arc, mpsc};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use commands::Progress;
+use commands::output::say;
 use sim_core::command::{Memory, Sweep};
 use sim_core::host::interrupt;
 use sim_core::sweep::{Options, Origin, Shard, Tally, is_rechecked};
@@ -18,7 +19,7 @@ use sim_core::{System, Universe};
 
 use super::job::Job;
 use super::system::{Answer, ERROR, Scenario, check_workers};
-use super::{Verdict, print, resolve};
+use super::{Verdict, resolve};
 use crate::error::{Context, Error};
 
 /// The flags that need the traces of failures.
@@ -124,9 +125,9 @@ impl Seeds {
             failed.update(|failed| failed + u64::from(answer.verdict != Verdict::Pass));
             progress.advance(1);
             match answer.verdict {
-                _ if self.json => progress.aside(|| print(&answer.json)),
-                Verdict::Pass => Ok(()),
-                _ => progress.aside(|| print(&answer.text)),
+                _ if self.json => progress.aside(|| say(&answer.json)),
+                Verdict::Pass => {}
+                _ => progress.aside(|| say(&answer.text)),
             }
         };
         if let Err(reason) = check_workers(job) {
@@ -134,7 +135,7 @@ impl Seeds {
                 return Err(reason).doing(format_args!("use --{flag}"));
             }
             for scenario in scenarios {
-                show(&scenario.play_here()?.0)?;
+                show(&scenario.play_here()?.0);
             }
         } else {
             let has_traces = self.given.iter().any(|flag| WITH_TRACES.contains(&flag.as_str()));
@@ -152,11 +153,10 @@ impl Seeds {
                 options.jobs,
                 || tally.is_over() || self.memory.max_failures().is_some_and(|most| failed.get() >= most),
                 |scenario, (answer, cpu_us)| {
-                    show(&answer)?;
+                    show(&answer);
                     if has_traces {
                         runs.push((answer.report(scenario.seed, S::NAME, cpu_us), scenario));
                     }
-                    Ok(())
                 },
             )?;
             // Only now, because a program that sees a trace appear between its two runs would not repeat.
@@ -169,15 +169,11 @@ impl Seeds {
             }
         }
         drop(progress);
-        self.conclude(&options, &verdicts)
+        Ok(self.conclude(&options, &verdicts))
     }
 
     /// Prints the last line.
-    fn conclude<S: System>(
-        &self,
-        Options { seeds, shard, .. }: &Options<S>,
-        verdicts: &[Verdict],
-    ) -> Result<Verdict, Error> {
+    fn conclude<S: System>(&self, Options { seeds, shard, .. }: &Options<S>, verdicts: &[Verdict]) -> Verdict {
         let failed = verdicts.iter().copied().filter(|verdict| *verdict != Verdict::Pass);
         let passed = verdicts.len() - failed.clone().count();
         let skipped = shard.count(seeds) - verdicts.len() as u64;
@@ -185,9 +181,9 @@ impl Seeds {
         if !self.json {
             let shard = if *shard == Shard::WHOLE { String::new() } else { format!(" shard={shard}") };
             let skipped = if skipped == 0 { String::new() } else { format!(" skipped={skipped}") };
-            print(&format!("{} seeds={seeds:?}{shard} passed={passed}{skipped}\n", verdict.heading()))?;
+            say(&format!("{} seeds={seeds:?}{shard} passed={passed}{skipped}\n", verdict.heading()));
         }
-        Ok(verdict)
+        verdict
     }
 }
 
@@ -207,7 +203,7 @@ fn play_in_order(
     mut scenarios: impl Iterator<Item = Scenario>,
     jobs: usize,
     is_over: impl Fn() -> bool,
-    mut take: impl FnMut(Scenario, (Answer, u64)) -> Result<(), Error>,
+    mut take: impl FnMut(Scenario, (Answer, u64)),
 ) -> Result<(), Error> {
     let (sender, receiver) = mpsc::channel();
     let mut started = VecDeque::new();
@@ -231,7 +227,7 @@ fn play_in_order(
             ended.insert(scenario.seed, (answer, scenario));
             while let Some((answer, scenario)) = started.front().and_then(|seed| ended.remove(seed)) {
                 started.pop_front();
-                take(scenario, answer?)?;
+                take(scenario, answer?);
             }
         }
     })

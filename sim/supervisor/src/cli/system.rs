@@ -1,5 +1,6 @@
 //! `exec` and `crash` as systems of the core, which saves, merges and replays their results. Workers play their scenarios.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -151,6 +152,10 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
 
     fn differences(scenario: &Scenario, digest: &str) -> Vec<String> {
         scenario.dependencies.differences(digest)
+    }
+
+    fn opened_files(digest: &str) -> Vec<PathBuf> {
+        Opened::files_of_run(digest)
     }
 
     fn describe(Scenario { job, .. }: &Scenario) -> Description {

@@ -86,16 +86,13 @@ impl Output {
         };
         self.last.extend(&bytes);
         self.last.drain(..self.last.len().saturating_sub(KEPT));
-        let passed_on = match number {
+        // A closed pipe or a full disk under our own output must not change the run.
+        _ = match number {
             _ if !is_heard => Ok(()),
             0 => io::stdout().write_all(&bytes).and_then(|()| io::stdout().flush()),
             _ => io::stderr().write_all(&bytes),
         };
-        match passed_on {
-            // A reader such as `head` has had enough, which must not change the run.
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error),
-            _ => Ok((number == 0).then_some(bytes)),
-        }
+        Ok((number == 0).then_some(bytes))
     }
 
     /// Those that were finished since the last call.

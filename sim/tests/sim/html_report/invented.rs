@@ -378,6 +378,8 @@ pub fn invented(seed: u64, events: usize) -> Report {
         ("-", "4.655 000 s  n4 is leader in term 3"),
     ];
     Report {
+        change: None,
+        gaps: Vec::new(),
         odds: None,
         title: text("universe 7291: bank"),
         seed: 7_291,

@@ -10,6 +10,9 @@ use super::{Address, Broken, Connection, Reply, is_in_doubt, set_isolation};
 use crate::protocols::wire::unexpected;
 use crate::protocols::{Change, Failure, MISMATCH, Step, Store, Target, Values};
 
+const UNSUPPORTED: [SqlState; 3] =
+    [SqlState::SYNTAX_ERROR, SqlState::FEATURE_NOT_SUPPORTED, SqlState::UNDEFINED_FUNCTION];
+
 pub(crate) struct Postgres(Connection);
 
 impl Postgres {
@@ -64,6 +67,8 @@ impl Postgres {
             Err(error) if error.state.has_class_of(SqlState::SERIALIZATION_FAILURE) => {
                 Err(Failure::Refused(error.to_string()))
             }
+            // An unknown table is none of these, because a fault may have lost it.
+            Err(error) if UNSUPPORTED.contains(&error.state) => Err(Failure::Unsupported(error.to_string())),
             // This is no conflict, so another node may do better.
             Err(error) => Err(Failure::Unavailable(error.to_string())),
         }

@@ -24,7 +24,7 @@ use crate::host::{interrupt, stacks};
 use crate::program;
 use crate::sweep::{Shard, is_rechecked};
 use crate::verdict::Verdict;
-use crate::worker::{self, Ask, Reply, Request, Source};
+use crate::worker::{self, Ask, Reply, Request, Run, Source};
 
 /// A kill loses the universes of at most this time.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,6 +36,8 @@ pub(crate) struct Plan {
     pub subject: String,
     /// A hash of the scenario file and the options.
     pub inputs: String,
+    /// The commit of this program, or else its hash.
+    pub program: String,
     pub revision: String,
     pub seeds: Range<u64>,
     pub shard: Shard,
@@ -119,9 +121,28 @@ impl<'a> Jobs<'a> {
         match work {
             Work::Replay(id, group) => self.replay(&id, &group),
             Work::Seed(seed, source) => {
-                let run = worker::play(self.ask, &source, is_rechecked(seed, self.plan.recheck))?
-                    .map_err(|why| anyhow!(why))?;
-                self.session().add_seed(seed, &source, run)
+                let runs = self.play(&source, is_rechecked(seed, self.plan.recheck))?.map_err(|why| anyhow!(why))?;
+                self.session().add_seed(seed, &source, runs)
+            }
+        }
+    }
+
+    /// Plays a universe, and plays it again past each excused finding, because a run reports only its first one. Returns at least one
+    /// run, or why the universe cannot be played.
+    fn play(&self, source: &Source, twice: bool) -> anyhow::Result<Result<Vec<Run>, String>> {
+        let (mut source, mut runs) = (source.clone(), Vec::new());
+        loop {
+            let run = match worker::play(self.ask, &source, twice)? {
+                Ok(run) => run,
+                Err(why) if runs.is_empty() => return Ok(Err(why)),
+                // The system cannot go on after this finding.
+                Err(_) => return Ok(Ok(runs)),
+            };
+            let is_excused = self.session().is_excused(&run.outcome);
+            source = Source::Past(Box::new(source), run.outcome.clone());
+            runs.push(run);
+            if !is_excused {
+                return Ok(Ok(runs));
             }
         }
     }
@@ -145,26 +166,29 @@ impl<'a> Jobs<'a> {
                 // Far from the seeds that sweeps play, and small enough for all readers of JSON.
                 _ => Source::Neighbour(Box::new(origin.clone()), xxh3_64_with_seed(id.as_bytes(), attempt) >> 11),
             };
-            let (run, is_kept_trace) = match worker::play(self.ask, &source, twice)? {
-                Ok(run) => (run, matches!(source, Source::Trace(_))),
+            let (runs, is_kept_trace) = match self.play(&source, twice)? {
+                Ok(runs) => (runs, matches!(source, Source::Trace(_))),
                 Err(why) => {
-                    eprintln!("warning: group {id} is replayed from its seed, because {why}");
+                    commands::note!("warning: group {id} is replayed from its seed, because {why}");
                     origin = Source::Seed(example.seed);
-                    (worker::play(self.ask, &origin, twice)?.map_err(|why| anyhow!(why))?, false)
+                    (self.play(&origin, twice)?.map_err(|why| anyhow!(why))?, false)
                 }
             };
-            let Some(sighting) = Sighting::of(example.seed, &run) else { continue };
-            // The example may have other words than the failure that gave the group its name.
-            let is_like_example = Symptom::of(&example.outcome).is_some_and(|old| sighting.symptom.is_like(&old));
-            let is_like_group =
-                is_like_example || sighting.symptom.is_like(symptom) || sighting.symptom.is_same(symptom);
-            // Only the example itself can show that a panic has moved. A neighbour may have met another one with the same words.
-            if is_like_group && group.knows(&run.outcome.signature()) && (attempt == 0 || symptom.line.is_none()) {
-                return self.session().add_to_group(id, Sighting { is_kept_trace, ..sighting });
-            }
-            // A shrunk trace often tests nothing once its bug is repaired.
-            if !matches!(run.outcome, Verdict::Vacuous(_)) {
-                self.session().other_failures.push(sighting);
+            for (place, run) in runs.iter().enumerate() {
+                let Some(sighting) = Sighting::of(example.seed, run) else { continue };
+                // The example may have other words than the failure that gave the group its name.
+                let is_like_example = Symptom::of(&example.outcome).is_some_and(|old| sighting.symptom.is_like(&old));
+                let is_like_group =
+                    is_like_example || sighting.symptom.is_like(symptom) || sighting.symptom.is_same(symptom);
+                // Only the example itself can show that a panic has moved. A neighbour may have met another one with the same words.
+                if is_like_group && group.knows(&run.outcome.signature()) && (attempt == 0 || symptom.line.is_none()) {
+                    let is_kept_trace = is_kept_trace && place == 0;
+                    return self.session().add_to_group(id, Sighting { is_kept_trace, ..sighting });
+                }
+                // A shrunk trace often tests nothing once its bug is repaired.
+                if !matches!(run.outcome, Verdict::Vacuous(_)) {
+                    self.session().other_failures.push(sighting);
+                }
             }
         }
         self.session().group(id).cleared.merge(&group.sightings);
@@ -183,7 +207,7 @@ fn explain(directory: &mut Directory, plan: &Plan, ask: Ask<'_>) -> anyhow::Resu
     for (id, mut group) in groups.into_iter().take(plan.reports).take_while(|_| !interrupt::has_come()) {
         let trace = directory.path.join(trace_name(&id));
         if needs_shrinking(&group) {
-            eprintln!("group {id}: shrinking");
+            commands::note!("group {id}: shrinking");
             // Shrinking keeps only the signature, so it can end at another panic of the same file.
             if let Reply::Run(run) = ask(&Request::Shrink { trace: trace.clone(), jobs: plan.jobs })?
                 && Symptom::of(&run.outcome).is_some_and(|symptom| symptom.is_same(&group.symptom))
@@ -197,13 +221,13 @@ fn explain(directory: &mut Directory, plan: &Plan, ask: Ask<'_>) -> anyhow::Resu
             directory.state.groups.insert(id.clone(), group);
             directory.save()?;
         }
-        eprintln!("group {id}: writing its report");
+        commands::note!("group {id}: writing its report");
         // The directory will be merged and moved, so the command is one to run within it.
         let replay = format!("{} replay {}", program::command(), trace_name(&id));
         match ask(&Request::Page { trace, replay })? {
             Reply::Page(html) => directory.write(&report_name(&id), html.as_bytes())?,
-            Reply::Refused(why) => eprintln!("warning: group {id} gets no report, because {why}"),
-            _ => eprintln!("warning: group {id} gets no report, because its worker hung or ended"),
+            Reply::Refused(why) => commands::note!("warning: group {id} gets no report, because {why}"),
+            _ => commands::note!("warning: group {id} gets no report, because its worker hung or ended"),
         }
     }
     Ok(())

@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::Plan;
 use crate::host::{WallClock, unix_ms};
 use crate::state::group::{Example, Group, abridged};
+use crate::state::inputs::Inputs;
 use crate::state::review::replay_command;
 use crate::state::symptom::Symptom;
 use crate::state::{Bounds, Directory, LastSweep, Review, Stamp};
@@ -68,12 +69,20 @@ impl<'a> Session<'a> {
     pub fn begin(mut directory: Directory, plan: &'a Plan) -> anyhow::Result<Self> {
         directory.claim_for(&plan.subject)?;
         let state = &mut directory.state;
-        // The clock of an earlier machine may have been ahead.
-        let stamp = Stamp { unix_ms: unix_ms().max(state.coverage.stamp.unix_ms + 1), revision: plan.revision.clone() };
-        state.coverage.begin(&stamp, &plan.probes);
-        // Only for this revision is a finished range a finished sweep.
-        let has_worked = state.revisions.contains_key(&plan.revision)
-            && state.seeds.first_unplayed(plan.shard, &plan.seeds).is_none();
+        let (given, last) = (format!("{} {}", plan.inputs, plan.program), &state.coverage);
+        let renamed = last.inputs.renamed(&given);
+        // A new revision begins a new count too, but must still notice a change of the known files.
+        let inputs = if renamed.is_some() { Inputs::new(&given) } else { last.inputs.clone() };
+        let stamp = Stamp {
+            // The clock of an earlier machine may have been ahead.
+            unix_ms: unix_ms().max(last.stamp.unix_ms + 1),
+            revision: plan.revision.clone(),
+            inputs: renamed.unwrap_or_else(|| last.stamp.inputs.clone()),
+        };
+        state.coverage.begin(&stamp, inputs, &plan.probes);
+        // Only for this revision and these inputs is a finished range a finished sweep.
+        let has_worked =
+            state.coverage.universes.total() > 0 && state.seeds.first_unplayed(plan.shard, &plan.seeds).is_none();
         state.last_sweep = Some(LastSweep { shard: plan.shard, has_worked, requires_probes: plan.requires_probes });
         directory.save()?;
         Ok(Self {
@@ -129,9 +138,17 @@ impl<'a> Session<'a> {
         Some(Work::Seed(seed, branch.map_or(Source::Seed(seed), |(parent, branch)| Source::Branch(parent, branch))))
     }
 
-    pub fn add_seed(&mut self, seed: u64, source: &Source, run: Run) -> anyhow::Result<()> {
+    pub fn is_excused(&self, outcome: &Verdict) -> bool {
+        let (Some(symptom), signature) = (Symptom::of(outcome), outcome.signature()) else { return false };
+        let id = self.group_of(&symptom, &signature).unwrap_or_else(|| self.new_id(&symptom));
+        self.plan.excuses.covers(&id, &symptom, &signature)
+    }
+
+    /// All `runs` but the last one have ended at an excused finding.
+    pub fn add_seed(&mut self, seed: u64, source: &Source, mut runs: Vec<Run>) -> anyhow::Result<()> {
         let drawing_seed = if let Source::Branch(parent, _) = source { *parent } else { seed };
-        if let Some(sighting) = Sighting::of(drawing_seed, &run) {
+        for run in &runs {
+            let Some(sighting) = Sighting::of(drawing_seed, run) else { continue };
             let id = self.add_failure(sighting)?;
             let (writer, excuses) = (self.writer.clone(), &self.plan.excuses);
             let group = self.group(&id);
@@ -139,15 +156,17 @@ impl<'a> Session<'a> {
             if matches!(source, Source::Seed(_)) {
                 group.note_seed(run.outcome.signature(), seed);
             }
-            let is_excused = excuses.covers(&id, group, &run.outcome.signature());
+            let is_excused = excuses.covers(&id, &group.symptom, &run.outcome.signature());
             self.failed += u64::from(!is_excused);
         }
+        let has_failed = !runs[0].outcome.is_pass();
+        let run = runs.pop().expect("the seed was played");
         let state = &mut self.directory.state;
         state.seeds.insert(self.plan.shard, seed);
         state.last_sweep = state.last_sweep.map(|sweep| LastSweep { has_worked: true, ..sweep });
-        let revision = state.revision(&self.stamp.revision, Bounds::of(self.stamp.unix_ms), Bounds::of(seed));
+        let revision = state.revision(&self.stamp.key(), Bounds::of(self.stamp.unix_ms), Bounds::of(seed));
         revision.played.add(&self.writer, 1);
-        revision.failed.add(&self.writer, u64::from(!run.outcome.is_pass()));
+        revision.failed.add(&self.writer, u64::from(has_failed));
         // Branches aim at rare probes, and would make them look common.
         if matches!(source, Source::Seed(_)) {
             state.coverage.add(&self.writer, &run);
