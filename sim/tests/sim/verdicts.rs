@@ -115,3 +115,11 @@ fn output_that_cannot_be_written_changes_no_verdict() {
         assert_eq!(code("no-such-command"), Some(2));
     }
 }
+
+#[test]
+fn stored_results_and_states_keep_their_accounts() {
+    let (folder, stored) = (Folder::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored"));
+    for line in [format!("merge '{stored}/results-3.json'"), format!("merge --state all '{stored}/state-2'")] {
+        assert_has(&folder.sim(&line, 5), &["the transaction \"gift\" never succeeded", "played=2"]);
+    }
+}

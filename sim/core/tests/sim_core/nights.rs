@@ -233,7 +233,7 @@ fn a_damaged_or_unfit_directory_is_an_error_that_names_it() {
     place.run("", "sweep --seeds 0..1 --state other --ops 3", 0);
     place.write("home/index.html", "mine");
     place.write("flipped/state.json", &place.read("other/state.json").replace("\"end\": 1", "\"end\": 3"));
-    place.write("newer/state.json", r#"{"format": 2}"#);
+    place.write("newer/state.json", r#"{"format": 3}"#);
     for (line, words) in [
         ("sweep --state s --ops 3", "not of `planted --ops 3`"),
         ("merge --state s other", "cannot merge other"),

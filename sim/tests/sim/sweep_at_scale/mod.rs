@@ -407,8 +407,8 @@ fn malformed_results_are_refused_with_the_place() {
     place.refused(&["merge", &trace], &[&trace, "is a trace", "replay"]);
     place.write("field.json", good.replacen("\"played\"", "\"plaid\"", 1));
     place.refused(&["merge", "field.json"], &["field.json", "plaid", "column"]);
-    place.write("newer.json", good.replacen("\"format\":2", "\"format\":3", 1));
-    place.refused(&["merge", "newer.json"], &["newer.json", "format 3", "newer version"]);
+    place.write("newer.json", good.replacen("\"format\":3", "\"format\":4", 1));
+    place.refused(&["merge", "newer.json"], &["newer.json", "format 4", "newer version"]);
 
     let over = (1u64 << 53) + 1;
     let changes = [
