@@ -86,7 +86,9 @@ impl Folder {
 
 #[track_caller]
 pub fn assert_has(text: &str, parts: &[&str]) {
+    // A report wraps its sentences.
+    let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in parts {
-        assert!(text.contains(part), "{part:?} is missing in:\n{text}");
+        assert!(text.contains(part) || unwrapped.contains(part), "{part:?} is missing in:\n{text}");
     }
 }

@@ -112,7 +112,7 @@ fn five_nights_play_no_seed_twice_and_each_bug_is_new_once() {
     let merged = place.read("all/state.json");
     place.run("", "merge --state all 2 1 2 all", 7);
     assert_eq!(place.read("all/state.json"), merged);
-    assert_has(&place.run("", "merge --state other 1", 1), &["missing shards: 2/2"]);
+    assert_has(&place.run("", "merge --state other 1", 7), &["missing shards: 2/2"]);
     place.run("", "merge --state other 1 --partial", 7);
 }
 

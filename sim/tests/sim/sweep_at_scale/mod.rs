@@ -143,7 +143,7 @@ fn merged_shards_are_the_sweep_in_one_piece() {
     assert_eq!(field(&shown, "digest"), whole["digest"]);
 
     // The result of a merge can be merged again.
-    place.merge(1, &["1.json", "3.json", "--out", "two.json"]);
+    place.merge(5, &["1.json", "3.json", "--out", "two.json"]);
     let merged = place.merge(5, &["two.json", "2.json", "--out", "all.json"]);
     assert_eq!(field(&merged, "digest"), whole["digest"]);
     assert_eq!(of_universes(&place.json("all.json")["summary"]), of_universes(&whole));
@@ -168,7 +168,7 @@ fn missing_shards_are_named() {
         let out = format!("{shard}.json");
         place.sweep(0, QUIET, &["--seeds", "0..8", "--shard", &format!("{shard}/4"), "--out", &out]);
     }
-    let shown = place.merge(1, &["3.json", "--junit", "junit.xml", "--github", "--github-summary", "summary.md"]);
+    let shown = place.merge(5, &["3.json", "--junit", "junit.xml", "--github", "--github-summary", "summary.md"]);
     for words in [
         "missing shards: 1/4 of 0..8, 2/4 of 0..8, 4/4 of 0..8",
         "\n::error title=sweep::missing shards: 1/4",
@@ -181,18 +181,11 @@ fn missing_shards_are_named() {
     assert_eq!(field(&shown, "shard"), "3/4");
     let shown = place.merge(0, &["3.json", "--partial"]);
     assert!(!shown.contains("missing") && shown.contains("\nPASS sweep "), "{shown}");
-    assert!(place.merge(1, &["3.json", "1.json"]).contains("missing shards: 2/4 of 0..8, 4/4 of 0..8"));
+    assert!(place.merge(5, &["3.json", "1.json"]).contains("missing shards: 2/4 of 0..8, 4/4 of 0..8"));
 
     // Shards without seeds are not missing.
     place.sweep(0, QUIET, &["--seeds", "3..4", "--shard", "4/9", "--out", "alone.json"]);
     place.merge(0, &["alone.json"]);
-
-    // A missing shard changes the exit code even if there are failures.
-    let (_, shard) = some_vacuous();
-    let (out, shard) = (format!("{shard}.json"), format!("{shard}/4"));
-    place.sweep(5, SMALL, &["--seeds", "0..40", "--shard", &shard, "--out", &out]);
-    place.merge(1, &[&out]);
-    place.merge(5, &[&out, "--partial"]);
 }
 
 #[test]
@@ -217,8 +210,7 @@ fn a_summary_says_what_its_numbers_are_worth() {
         "CPU-hour",
         "virtual : CPU time ",
         " and p99 ",
-        "% of universes like these",
-        "Wilson",
+        " tested too little",
     ] {
         assert!(shown.contains(words), "{words}: {shown}");
     }
@@ -265,7 +257,7 @@ fn failures_come_as_junit_xml() {
     let all: Vec<&str> = scenarios::WorkloadKind::ALL.iter().map(|kind| kind.name()).collect();
     assert!(sound.len() > 4 && sound[1..].iter().all(|name| all.contains(name)), "{sound:?}");
     assert_eq!(names(true), vacuous().iter().map(|seed| format!("seed {seed}")).collect::<Vec<_>>());
-    assert_eq!((suite.tests, suite.failures), (sound.len() + vacuous().len(), vacuous().len()));
+    assert_eq!((suite.tests, suite.errors, suite.failures), (sound.len() + vacuous().len(), vacuous().len(), 0));
     let (seed, _) = some_vacuous();
     let failed = &suite.test_cases[sound.len()];
     let TestCaseStatus::NonSuccess { message, description, .. } = &failed.status else { panic!("{failed:?}") };
