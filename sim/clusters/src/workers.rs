@@ -126,6 +126,8 @@ fn has_given_up(statements: &[&Statement]) -> bool {
 
 /// A pool may open a new connection before its program exits.
 fn is_housekeeping(statement: &Statement) -> bool {
-    let first_word = statement.sql.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
-    first_word.is_none_or(|word| ["set", "begin", "rollback"].iter().any(|it| word.eq_ignore_ascii_case(it)))
+    statement.sql.split(';').all(|part| {
+        let first_word = part.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
+        first_word.is_none_or(|word| ["set", "begin", "rollback"].iter().any(|it| word.eq_ignore_ascii_case(it)))
+    })
 }

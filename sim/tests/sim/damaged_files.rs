@@ -65,7 +65,7 @@ fn damage_each(examples: &[PathBuf], on: &str) {
         let (folder, repaired) =
             (Folder::new(), std::fs::read_to_string(example.with_extension("repaired.toml")).unwrap());
         let search = format!("sweep --scenario '{}' {on} --seeds 0..40 --max-failures 1", example.display());
-        let trace = &folder.json(&format!("{search} --jobs 1 --reports 0"), 1)["failures"][0]["trace"];
+        let trace = &folder.json(&format!("{search} --jobs 1 --reports 0 --failures found"), 1)["failures"][0]["trace"];
         let verify = format!("verify {trace} --scenario a.toml --neighbours 2");
         folder.write("a.toml", &repaired);
         assert!(is_plain_pass(&folder, &verify), "the repair of {} counts", example.display());

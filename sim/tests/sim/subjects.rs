@@ -34,7 +34,7 @@ fn walk(folder: &Folder, options: &str, foreign: &str) {
     let merged = folder.json("merge 1.json 2.json --junit junit.xml", 0);
     assert_has(&run, &[merged["digests"]["1"].as_str().unwrap()]);
     assert_has(&folder.read("junit.xml"), &["<testsuite"]);
-    assert_has(&folder.sim("merge 1.json", 1), &["missing shards"]);
+    assert_has(&folder.sim("merge 1.json", 5), &["missing shards"]);
 
     for command in ["--seed 1", "sweep --seeds 1..3"] {
         assert_has(&folder.sim(&format!("{command} {options} {foreign}"), 2), &[foreign.split(' ').next().unwrap()]);

@@ -47,7 +47,8 @@ fn a_written_fault_counts_only_if_it_strikes() {
     let play = |fault: &str, code| with(&format!("{PAY}{NOT_OVERDRAWN}[[fault]]\n{fault}")).sim(SWEEP, code);
     assert!(!play("on = 'commit 1'\npause = 'leader'\nfor = '10ms'", 0).contains("untested"));
     assert_has(&play("on = 'commit 99'\npause = 1", 5), &["commit 99", "never happened"]);
-    assert_has(&play("on = 'commit 1'\nafter = '50min'\npause = 1", 5), &["its delay"]);
+    let late = format!("duration = '1s'\n{PAY}{NOT_OVERDRAWN}[[fault]]\non = 'commit 1'\nafter = '50min'\npause = 1");
+    assert_has(&with(&late).sim(SWEEP, 5), &["its delay"]);
     assert_has(&play("on = 'commit 1'\nwipe = 1\nfor = '10ms'", 5), &["held it back"]);
     assert_has(&play("on = 'commit 99'\npause = 1\nrare = true", 0), &[" untested=1"]);
 }

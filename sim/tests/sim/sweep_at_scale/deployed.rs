@@ -118,7 +118,7 @@ fn the_kubernetes_jobs_sweep_two_nights_and_a_pull_request() {
     assert_eq!(field(&shown(&run_pod(&place, "pull-request", 0), 0), "played"), "1");
     // In the second night, only one pod runs.
     shown(&run_pod(&place, "nightly", 0), 0);
-    let merged = shown(&run_pod(&place, "nightly-merge", 0), 1);
+    let merged = shown(&run_pod(&place, "nightly-merge", 0), 5);
     assert!(merged.contains("missing shards: 2/") && field(&merged, "played") == "1", "{merged}");
 
     // A pod fails if its sweep cannot run, as with other options, but not if it finds a failure.
