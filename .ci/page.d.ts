@@ -1,6 +1,6 @@
 // What the scripts that .ci/javascript checks use of the page: only that, and written by hand.
 
-// The data: see sim/src/explain/html/data.rs, sim/src/explain/odds.rs and sim/src/travel/live/mod.rs.
+// The data: see sim/core/src/page/data.rs, sim/src/explain/odds.rs and sim/src/travel/live/mod.rs.
 type Point = { at_ns: number; failed: number };
 type Turn = { at_ns: number; before: number; after: number; what: string[] };
 type Odds = { branches: number; points: Point[]; certain: Turn; steepest: Turn | null; is_rough: boolean };
@@ -17,7 +17,7 @@ type Elements = Record<Field, HTMLSelectElement | HTMLInputElement> &
   Record<'play' | 'restart' | 'rewind' | 'undo' | 'heal' | 'cut' | 'send', HTMLButtonElement> &
   Record<'said' | 'checks' | 'console' | 'head' | 'save', HTMLElement> & { actions: { children: HTMLCollectionOf<HTMLButtonElement> } };
 
-// The globals of the older scripts in sim/src/explain/html.
+// The globals of the older scripts in sim/core/src/page.
 declare const run: {
   passed: boolean;
   found_ns: number;

@@ -8,11 +8,27 @@ use crate::Overrides;
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Without `..`, the compiler finds an option that is missing here.
-        let Self { scenario, nodes, clients, ops, faults, mode, protocol, fault_classes, duration_us, file, isolation } =
-            self;
+        let Self {
+            scenario,
+            nodes,
+            clients,
+            ops,
+            faults,
+            mode,
+            protocol,
+            fault_classes,
+            duration_us,
+            file,
+            isolation,
+            test,
+        } = self;
         let classes =
             fault_classes.as_ref().map(|all| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(","));
-        let file = file.as_ref().map(|file| for_shell(file.path()));
+        let file = file
+            .as_ref()
+            .map(|file| file.path())
+            .or(test.as_ref().map(|test| test.path.as_str()))
+            .map(sim_core::program::word);
         let options = [
             ("scenario", file.or(scenario.map(|scenario| scenario.to_string()))),
             ("nodes", nodes.map(|nodes| nodes.to_string())),
@@ -30,14 +46,5 @@ impl fmt::Display for Overrides {
             }
         }
         Ok(())
-    }
-}
-
-/// A path as one word of a shell.
-fn for_shell(path: &str) -> String {
-    if path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
-        path.to_owned()
-    } else {
-        format!("'{}'", path.replace('\'', "'\\''"))
     }
 }

@@ -13,6 +13,7 @@ use crate::workloads::{Operation, Workload, reads_clock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
+use sim_core::directed::Directions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -50,6 +51,9 @@ pub struct Scenario {
     /// From a pass of a probe on, the run makes other random choices. Guided sweeps add this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<Branch>,
+    /// The faults that a directed test places, and the probes that it must reach.
+    #[serde(default, skip_serializing_if = "Directions::is_empty")]
+    pub directions: Directions,
     /// The nodes that run after the faults have stopped. If their undamaged disks are no quorum, more nodes run. All
     /// others stay down for good.
     pub core: BTreeSet<u8>,

@@ -26,6 +26,7 @@ impl Scenario {
         lines.extend(self.protocol().map(|protocol| ("protocol".to_owned(), protocol.describe())));
         lines.push((format!("faults ({})", self.faults_mode), self.describe_faults()));
         lines.extend(self.branch.map(|branch| ("branch".to_owned(), branch.to_string())));
+        lines.extend(self.directions.rows());
         lines.push(("mode".to_owned(), self.describe_mode()));
         lines
     }

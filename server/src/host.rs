@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::disk::AnyDisk;
+use engine::node::protocol;
 use engine::node::protocol::ClientId;
 use engine::node::{self, Config, GatewayOptions, Input, Node, Ready, Retention, TemporaryFiles, Tuning};
 use engine::plugin::Plugins;
@@ -221,6 +222,7 @@ impl<O: Observer> Host<O> {
         let sync_start = self.runtime.now();
         self.node.hold_chores(self.observer.holds_chores());
         let has_work = sync(&mut self.node, &mut self.ready, &mut self.observer)?;
+        self.probe_snapshots();
         self.observer.wait_for_disk().await;
         if self.ready.persisted.is_some() {
             self.turns.note_sync(self.runtime.now().saturating_sub(sync_start));
@@ -252,6 +254,23 @@ impl<O: Observer> Host<O> {
             return Ok(true);
         }
         Ok(has_work)
+    }
+
+    /// A test can crash the node at these probes, before the chunk leaves.
+    fn probe_snapshots(&self) {
+        let is_later =
+            |message: &protocol::Message| matches!(message, protocol::Message::Snapshot(it) if it.number > 0);
+        let raft = self.node.raft();
+        if !self.ready.messages.iter().any(is_later) {
+            return;
+        }
+        if raft.wanted_snapshot().is_some() {
+            engine::probe!("a server has received a part of a snapshot");
+        } else if raft.role() == Role::Leader {
+            engine::probe!("a leader is sending a snapshot");
+        } else {
+            engine::probe!("a follower is sending a snapshot");
+        }
     }
 
     /// A step check, for the end of a turn. A connection never repeats a call, so a lost reply would block it for ever.

@@ -177,6 +177,7 @@ async fn open_doors(
 async fn stop_after(end: impl Future<Output = ()>, clients: Clients) {
     end.await;
     if !clients.hub.order(Order::Resign).await.is_done() {
+        engine::probe!("a leader stops without a successor");
         tracing::warn!("no other node has taken over the lead");
     }
     clients.dismiss().await;

@@ -15,15 +15,18 @@ use sim_core::trace::Trace;
 use sim_core::{Purpose, System, Universe};
 
 use crate::explain::narrate::moment;
-use crate::explain::plain;
 use crate::play::watch;
 use crate::run::digest;
-use crate::run::film::{self, Event};
 use crate::run::report::number;
 use crate::run::verdict::REVISION;
 use crate::systems::{self, Cluster};
 use crate::universe::Watch;
-use sim_core::host::interrupt;
+use sim_core::event::Event;
+use sim_core::host::{interrupt, stacks};
+
+/// The format of films. Format 4 adds requests, answers and the start of the faults. Format 2 has a note for their end.
+pub const FILM_FORMAT: u32 = 4;
+const OLDEST_FILM_FORMAT: u32 = 2;
 
 const FILM: Watch = Watch { film: true, decisions: false, states: false };
 
@@ -59,20 +62,19 @@ impl Film {
         Self { seed: report.seed, digest: report.digest, events: footage.film }
     }
 
-    /// The events of all other systems are the notes of their stories.
     fn of_trace(trace: &Saved) -> anyhow::Result<Self> {
         let subjects = systems::subjects();
         if subjects.name_of(trace)? == Cluster::NAME {
             return Ok(Self::of_cluster(&Trace::<Cluster>::parse(trace)?.scenario));
         }
         let played = subjects.load(trace)?.play_for(Purpose::Story);
-        Ok(Self { seed: played.report.seed, digest: played.report.digest, events: plain::events(&played.story) })
+        Ok(Self { seed: played.report.seed, digest: played.report.digest, events: played.story })
     }
 }
 
 fn write_film(Film { seed, digest, events }: Film, out: &Path) -> anyhow::Result<u64> {
     let header =
-        Header { film: film::FORMAT, seed, revision: REVISION.to_string(), digest, digest_version: digest::VERSION };
+        Header { film: FILM_FORMAT, seed, revision: REVISION.to_string(), digest, digest_version: digest::VERSION };
     let mut text = serde_json::to_string(&header)? + "\n";
     for event in &events {
         text.push_str(&serde_json::to_string(event)?);
@@ -104,9 +106,9 @@ impl Run {
             let revision = REVISION.to_string();
             return Ok(Self { name, revision, digest, digest_version: digest::VERSION, events });
         };
-        if !(film::OLDEST_FORMAT..=film::FORMAT).contains(&header.film) {
+        if !(OLDEST_FILM_FORMAT..=FILM_FORMAT).contains(&header.film) {
             let (path, format) = (path.display(), header.film);
-            bail!("the film {path} has format {format}, but this version reads format {}: film it again", film::FORMAT);
+            bail!("the film {path} has format {format}, but this version reads format {FILM_FORMAT}: film it again");
         }
         // Lines count from 1, and the first one is the header.
         let events = (2..).zip(text.lines().skip(1)).map(|(line, text)| {
@@ -171,20 +173,26 @@ fn line(text: &mut String, indent: &str, event: &Event) {
 
 /// Plays some seeds and counts how often they passed each probe. The result includes probes that were never passed.
 pub fn probes(seeds: std::ops::Range<u64>, overrides: &Overrides) -> BTreeMap<&'static str, u64> {
-    count_probes(seeds, &engine::probe::all(), &|seed| Universe::of::<Cluster>(Scenario::draw(seed, overrides)))
+    let mut probes = engine::probe::all();
+    probes.retain(|probe| Cluster::runs_probe(probe));
+    count_probes(seeds, &probes, &|seed| Universe::of::<Cluster>(Scenario::draw(seed, overrides)), 1)
 }
 
 pub(crate) fn count_probes(
     seeds: std::ops::Range<u64>,
     probes: &[&Probe],
-    draw: &dyn Fn(u64) -> Universe,
+    draw: &(dyn Fn(u64) -> Universe + Sync),
+    jobs: usize,
 ) -> BTreeMap<&'static str, u64> {
     // Begin with all probes of the system, so that the result lists those that no run passes.
     let mut counts: BTreeMap<&'static str, u64> = probes.iter().map(|probe| (probe.name, 0)).collect();
     let progress = Progress::new(seeds.end.saturating_sub(seeds.start), "universes", None);
-    for seed in seeds.take_while(|_| !interrupt::has_come()) {
-        add_probes(&mut counts, &draw(seed).play().probes);
-        progress.advance(1);
+    for first in seeds.clone().step_by(jobs).take_while(|_| !interrupt::has_come()) {
+        let batch = 0..(seeds.end - first).min(jobs as u64) as usize;
+        for run in stacks::in_parallel(batch, &|index| draw(first + index as u64).play()) {
+            add_probes(&mut counts, &run.probes);
+            progress.advance(1);
+        }
     }
     if interrupt::has_come() {
         // The bar is locked while something is printed beside it.

@@ -9,9 +9,9 @@ use scenarios::file::Logged;
 use scenarios::{Fate, Recorder, Scenario};
 use sim_core::isolation;
 
-use crate::run::film::Event;
 use crate::run::report::Report;
 use crate::universe::{self, Direction, Played, Universe, Watch};
+use sim_core::event::Event;
 use sim_core::host::stacks;
 use sim_core::host::thread_cpu_us;
 

@@ -35,6 +35,7 @@ pub(crate) use clients::{Choices, DrawnData};
 pub(crate) use environment::class;
 use rand_core::Rng as _;
 pub use region::regions;
+use sim_core::directed::{Directions, Test};
 pub use upkeep::MAINTENANCE;
 
 pub(crate) use region::{Record, Region};
@@ -78,6 +79,9 @@ pub struct Overrides {
     /// For the clients of a scenario file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub isolation: Option<IsolationLevel>,
+    /// The system applies it to the drawn scenario.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub test: Option<Test>,
 }
 
 impl Overrides {
@@ -207,6 +211,7 @@ impl Scenario {
             buggify,
             knobs,
             branch: None,
+            directions: Directions::default(),
             core,
             restart_us,
             client_timeout_ms,

@@ -55,6 +55,7 @@ impl Definition for kinds::CrashLoop {
             world.later(after_us, Box::new(move |world| world.crash(node, power_loss)));
             world.later(after_us + self.down_us, Box::new(move |world| world.restart(node)));
         }
-        true
+        // A single crash counts only as that.
+        self.times > 1
     }
 }

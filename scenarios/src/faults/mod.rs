@@ -47,6 +47,7 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+pub(crate) use sim_core::file::Us;
 
 use crate::fate::MessageKind;
 use crate::validate::MOST_SKEW_US;
@@ -225,20 +226,6 @@ impl Fault {
 impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.with(|fault| fault.text()))
-    }
-}
-
-/// A duration in microseconds, displayed in a unit that fits.
-pub(crate) struct Us(pub u64);
-
-impl fmt::Display for Us {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            us @ 0..1_000 => write!(f, "{us} µs"),
-            us @ 1_000..10_000 => write!(f, "{}.{} ms", us / 1_000, us / 100 % 10),
-            us @ 10_000..1_000_000 => write!(f, "{} ms", us / 1_000),
-            us => write!(f, "{}.{} s", us / 1_000_000, us / 100_000 % 10),
-        }
     }
 }
 

@@ -7,10 +7,12 @@
 
 use engine::sql::{self, Kind, Output, Prepared, SqlState};
 
+use super::IsolationLevel;
 use super::interleaving::{ADVICE, Interleaving};
 use super::replica::{Logged, Replica};
 use super::rules::Attempt;
 use super::transcript::{Ending, Sent};
+use crate::{Scenario, Workload};
 
 /// The most pairs of concurrent transactions that are examined for one explanation.
 const MAX_PAIRS: usize = 300;
@@ -21,6 +23,8 @@ const MAX_SHOWN: usize = 3;
 /// A run up to the moment at which a rule is broken.
 pub(super) struct History<'a> {
     pub replica: Replica,
+    /// The default of the clients' sessions.
+    pub level: Option<IsolationLevel>,
     /// In the order of their ids.
     pub attempts: &'a [Attempt<'a>],
     /// The entries that have committed a transaction, each with its attempt unless it is no script's.
@@ -41,6 +45,8 @@ pub(super) struct Explanation {
     pub cause: String,
     pub lines: Vec<String>,
     pub operations: Vec<u64>,
+    /// The name of the anomaly, with its article.
+    pub anomaly: Option<&'static str>,
 }
 
 struct Anomaly<'a> {
@@ -67,7 +73,7 @@ pub(super) fn explain<'a>(history: &History<'a>, suspect: Suspect<'a>) -> Explan
         Some(anomaly) => (Some(anomaly), " by"),
         None => (others.into_iter().find_map(|attempt| history.anomaly_of(attempt, &mut budget)), ", probably by"),
     };
-    let run = history.interleaving();
+    let (run, name) = (history.interleaving(), anomaly.as_ref().map(|anomaly| anomaly.name));
     let is_named = |id: u64| named.iter().any(|attempt| attempt.id == id);
     let (cause, how, mut shown) = match anomaly {
         Some(Anomaly { name, how, attempts }) => {
@@ -82,10 +88,35 @@ pub(super) fn explain<'a>(history: &History<'a>, suspect: Suspect<'a>) -> Explan
     }
     shown.sort_unstable();
     shown.dedup();
-    Explanation { cause, lines: how.into_iter().chain(run.lines(&shown)).collect(), operations: shown }
+    Explanation { cause, lines: how.into_iter().chain(run.lines(&shown)).collect(), operations: shown, anomaly: name }
+}
+
+impl Explanation {
+    /// Says under which level the anomaly has happened, and what would prevent it.
+    pub fn remedy(&self, level: Option<IsolationLevel>) -> Option<String> {
+        let (anomaly, level) = (self.anomaly?, level?);
+        let remedy = match anomaly {
+            "a lost update" => "REPEATABLE READ with a retry, or FOR UPDATE on the read",
+            "a read skew" => "REPEATABLE READ, or reading it all in one statement",
+            "a write skew" | "a stale check" => {
+                "SERIALIZABLE with a retry, a constraint, or a lock on a row that both need"
+            }
+            "a repeated commit" | "an unacknowledged commit" => {
+                "no level, but a unique key with which a retry finds the first commit"
+            }
+            "a deadlock" => "taking all locks in the same order, or a retry",
+            _ => "a retry",
+        };
+        Some(format!("the default level was {level}; what prevents {anomaly}: {remedy}"))
+    }
 }
 
 impl<'a> History<'a> {
+    pub fn of(scenario: &Scenario, attempts: &'a [Attempt<'a>]) -> Self {
+        let level = if let Workload::File { isolation, .. } = scenario.workload { Some(isolation) } else { None };
+        Self { replica: Replica::of(scenario), level, attempts, commits: Vec::new() }
+    }
+
     /// Applies an entry. Returns whether it has committed a transaction.
     pub fn apply(&mut self, logged: &'a Logged) -> bool {
         let Some(session) = self.replica.apply(&logged.entry) else { return false };

@@ -13,8 +13,9 @@ use sim_core::verdict::Finding;
 use super::rules::slug;
 use super::script::{self, Command, DEFAULT_SEED, Script, Value, Variables};
 use super::setup::{self, Image};
-use super::source::{Mistake, Source, quoted, suggest};
 use crate::faults::Fault;
+use sim_core::file::{Mistake, Source, quoted};
+use sim_hardware::spelling::suggest;
 
 /// The most steps of one statement of a script, and of one invariant. A step is a row that an operator looks at.
 pub const MAX_STATEMENT_STEPS: u64 = 10_000_000;

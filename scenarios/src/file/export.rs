@@ -15,7 +15,7 @@ use engine::sql::parse_all;
 use super::application::{Application, Invariant, IsolationLevel};
 use super::interleaving::{Ending, Interleaving, Statement, Transaction};
 use super::rules::{CREATE_TOLD, FILL_TOLD};
-use super::source::Source;
+use sim_core::file::Source;
 
 /// A failure of a scenario file, and the run that has led to it.
 #[non_exhaustive]

@@ -7,15 +7,14 @@
 //! ```
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 
-use toml::de::DeTable;
+use sim_core::directed::Strike;
 
-use super::source::{Flaw, Mistake, Source, quoted};
-use super::table::{Item, Table, syntax_error};
-use crate::faults::{Aim, Fault, FaultKind, Partition, Side, Target, Us, When};
+use crate::faults::{Aim, Fault, FaultKind, Partition, Side, Target, When};
 use crate::scenario::Scenario;
 use crate::validate::{MAX_CLIENTS, MAX_NODES};
+use sim_core::file::table::{self, Item, Table};
+use sim_core::file::{Flaw, Mistake, quoted};
 
 const HOUR_US: u64 = 3_600_000_000;
 
@@ -154,42 +153,26 @@ pub(super) struct Bounds {
 /// Reads a fault for a scenario from one line with the keys of a `[[fault]]`, like `at = "2s", crash = "leader"`. `origin` names
 /// the line in a mistake.
 pub fn parse_fault(origin: &str, line: &str, scenario: &Scenario) -> Result<Fault, Mistake> {
-    const OPENING: &str = "fault = { ";
-    let text = format!("{OPENING}{line} }}");
     let clients = scenario.clients.iter().map(|client| client.id).max();
     let bounds = Bounds { nodes: Some(scenario.nodes), clients, duration_us: None };
-    let parse = || {
-        let document = DeTable::parse(&text).map_err(|error| syntax_error(&error))?;
-        let tables: Vec<_> = document.get_ref().values().filter_map(|value| value.get_ref().as_table()).collect();
-        let [table] = tables[..] else { return Err(Flaw::new(0, "this is no single fault", "write it in one line")) };
-        read(&Table::new(0, table, &keys(), &[])?, &bounds)
-    };
-    let source = Source::of_text(origin, line);
-    parse().map_err(|flaw| source.mistake(Flaw { at: flaw.at.saturating_sub(OPENING.len()), ..flaw }))
+    table::read_line(origin, line, |item| read(&item.table(&keys())?, &bounds))
 }
 
-/// Reads a time like `2s`, `1.5 ms` or `1h 30min`, and returns its microseconds. An error says what to write.
-pub fn parse_duration(text: &str, range: RangeInclusive<u64>) -> Result<u64, String> {
-    if let Some(us) = microseconds(text.trim()).map(f64::round)
-        && (*range.start() as f64..=*range.end() as f64).contains(&us)
-    {
-        return Ok(us as u64);
-    }
-    Err(format!(
-        "write a time from {} to {} with its unit (us, ms, s, min or h), like 2s",
-        Us(*range.start()),
-        Us(*range.end())
-    ))
+/// Whether a line for [`parse_fault`] is one that the core must read.
+pub fn is_directed_line(line: &str) -> bool {
+    table::read_line("", line, |item| Ok(is_directed(item))).unwrap_or(false)
 }
 
-fn microseconds(text: &str) -> Option<f64> {
-    let parse = |text: &str| humantime::parse_duration(text).ok().map(|time| time.as_nanos() as f64 / 1e3);
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
-    match number.trim().parse::<f64>() {
-        // `humantime` refuses numbers like `.5`, and fractions that need rounding.
-        Ok(number) if unit.chars().all(char::is_alphabetic) => Some(number * parse(&format!("1{unit}"))?),
-        _ => parse(text),
-    }
+/// What a fault of a directed test does to the cluster.
+pub fn injected(Strike { action, node, for_us, .. }: Strike) -> FaultKind {
+    let action = ON_NODE.iter().find(|own| own.key == action.key()).expect("the cluster has each action");
+    (action.make)(node, for_us.min(action.longest_us.unwrap_or(0)))
+}
+
+/// Whether a `[[fault]]` waits for a probe, or hits the node that has passed one. The core reads such a fault.
+pub(super) fn is_directed(item: Item<'_>) -> bool {
+    let is_of_probe = |it: &Item<'_>| it.key == "on" && it.entries().is_ok() || it.text() == Ok("that node");
+    item.entries().is_ok_and(|entries| entries.iter().any(is_of_probe))
 }
 
 pub(super) fn read(table: &Table<'_>, bounds: &Bounds) -> Result<Fault, Flaw> {
@@ -230,7 +213,8 @@ pub(super) fn read(table: &Table<'_>, bounds: &Bounds) -> Result<Fault, Flaw> {
 fn event(item: Item<'_>, bounds: &Bounds) -> Result<When, Flaw> {
     let text = item.text()?.to_lowercase();
     let wrong = || {
-        let forms = "write \"commit 3\", \"election 2\", \"n1 leads\", \"n1 votes 2\" or \"n1 syncs 40\"";
+        let forms =
+            "write \"commit 3\", \"election 2\", \"n1 leads\", \"n1 votes 2\", \"n1 syncs 40\" or { probe = \"...\" }";
         item.flaw(format!("there is no event {}", quoted(&text)), forms)
     };
     let mut words: Vec<&str> = text.split_whitespace().collect();

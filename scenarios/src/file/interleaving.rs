@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::serial_orders::MAX_TRANSACTIONS;
-use super::source::quoted;
 use crate::client::{Failure, Rows};
+use sim_core::file::quoted;
 
 /// A run of few transactions is shown whole, unless it has more statements.
 const MAX_SHOWN_STATEMENTS: usize = 80;

@@ -6,7 +6,7 @@
 //!
 //! | module | what it does |
 //! | --- | --- |
-//! | `read`, `faults`, `workers`, [`table`], `source` | read the file, and point at its mistakes |
+//! | `read`, `faults`, `workers`, `places` | read the file, and point at its mistakes |
 //! | `script` | parses and evaluates the language of pgbench |
 //! | `setup` | runs the setup once, and keeps the files with which all nodes start |
 //! | `draw` | draws the values and the pauses of the clients |
@@ -28,6 +28,7 @@ pub(crate) mod draw;
 pub mod export;
 mod faults;
 pub mod interleaving;
+mod places;
 mod read;
 pub mod real;
 mod repair;
@@ -37,29 +38,37 @@ pub(crate) mod run;
 mod script;
 pub mod serial_orders;
 mod setup;
-mod source;
-pub mod table;
 pub(crate) mod transcript;
 mod workers;
 
 use serde::{Deserialize, Serialize};
+use sim_core::directed::{Ability, Action, Test};
 use sim_core::verdict::Finding;
 
 pub use self::account::changed_rows;
 pub use self::application::{Application, IsolationLevel, MAX_STATEMENT_STEPS, Rule, WrittenFault};
 pub use self::caveats::caveats;
 pub use self::draw::Call;
-pub use self::faults::{actions, parse_duration, parse_fault};
+pub use self::faults::{actions, injected, is_directed_line, parse_fault};
 pub use self::repair::in_order;
 pub use self::replica::{Logged, Replica};
 pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, slug};
 pub use self::script::is_write;
-pub use self::source::{Mistake, quoted, suggest};
 pub use self::workers::Worker;
 use crate::faults::{Fault, FaultChoice};
+pub use sim_core::file::parse_duration;
+pub use sim_core::file::{Mistake, quoted};
+pub use sim_hardware::spelling::suggest;
 
 /// What the clock of a node without skew says when a run begins, in milliseconds since 1970.
 pub const START_MS: u64 = crate::BEGINNING_MS + sim_hardware::clock::EPOCH_NS / 1_000_000;
+
+/// What the cluster offers to a directed test. It hosts its nodes without the crate `server`.
+pub const ABILITY: Ability = Ability {
+    system: sim_core::saved::UNNAMED,
+    actions: Action::ALL,
+    runs_probe: |probe| !probe.file.starts_with("server/"),
+};
 
 /// The commented example that `sim new` writes.
 pub const EXAMPLE: &str = include_str!("example.toml");
@@ -84,6 +93,9 @@ pub struct ScenarioFile {
     migration: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     workers: Vec<Worker>,
+    /// What only a directed test has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    test: Option<Test>,
 }
 
 impl ScenarioFile {
@@ -99,6 +111,10 @@ impl ScenarioFile {
     /// See [`Application::past`].
     pub fn past(&self, excused: &Finding) -> Option<Self> {
         Some(Self { application: self.application.past(excused)?.into(), ..self.clone() })
+    }
+
+    pub fn test(&self) -> Option<&Test> {
+        self.test.as_ref()
     }
 
     pub fn workers(&self) -> &[Worker] {

@@ -1,5 +1,6 @@
 //! Reads a scenario file. Each mistake is reported with its place.
 
+use sim_core::directed::Test;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -8,13 +9,18 @@ use toml::de::{DeTable, DeValue};
 
 use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction, WrittenFault};
 use super::script::is_name;
-use super::source::{Flaw, Mistake, Source};
-use super::table::{Item, Table, syntax_error};
-use super::{ScenarioFile, faults, workers};
+use super::{ABILITY, ScenarioFile, faults, workers};
 use crate::faults::FaultChoice;
 use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
+use sim_core::file::table::{Item, Table, syntax_error};
+use sim_core::file::{Flaw, Mistake, Source};
 
-const KEYS: [&str; 19] = [
+const KEYS: [&str; 24] = [
+    "system",
+    "seeds",
+    "reach",
+    "knobs",
+    "options",
     "nodes",
     "clients",
     "ops",
@@ -90,9 +96,20 @@ impl Reader<'_> {
         let bounds = faults::Bounds { nodes, clients, duration_us };
         let fault = |item: Item<'_>| {
             let table = item.table(&[faults::keys(), vec!["rare"]].concat())?;
-            Ok(WrittenFault { fault: faults::read(&table, &bounds)?, is_rare: flag(&table, "rare")? })
+            Ok(WrittenFault { fault: faults::read(&table, &bounds)?, is_rare: table.flag("rare")? })
         };
-        let faults = all(&top, "fault").into_iter().map(fault).collect::<Result<Vec<_>, Flaw>>()?;
+        let (directed, written): (Vec<_>, Vec<_>) =
+            top.all("fault").into_iter().partition(|it| faults::is_directed(*it));
+        let faults = written.into_iter().map(fault).collect::<Result<Vec<_>, Flaw>>()?;
+        let mut own_keys = ["system", "reach", "knobs", "options"].iter().filter_map(|key| top.items.get(key));
+        let direction = own_keys.next().or(directed.first()).copied();
+        if let Some(item) = direction.filter(|_| self.allows_commands) {
+            return Err(item.flaw(
+                format!("this `{}` is for the simulated cluster", item.key),
+                "remove it, or run the file there",
+            ));
+        }
+        let test = Test::of(ABILITY, &self.source.file, &top, directed)?;
         let isolation = |item: Item<'_>| {
             let name = item.text()?;
             name.parse()
@@ -111,23 +128,24 @@ impl Reader<'_> {
             application: Arc::new(Application { faults, ..self.application(&top, !workers.is_empty())? }),
             migration: top.get("migrate", workers::command)?,
             workers,
+            test: direction.map(|_| test),
         })
     }
 
     fn application(&self, top: &Table<'_>, has_workers: bool) -> Result<Application, Flaw> {
-        let of_files = all(top, "setup_files").into_iter().map(|item| self.other_file(item));
+        let of_files = top.all("setup_files").into_iter().map(|item| self.other_file(item));
         let setup =
-            of_files.chain(all(top, "setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
+            of_files.chain(top.all("setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
         let (mut transactions, mut names) = (Vec::new(), BTreeSet::new());
-        for item in all(top, "transaction") {
+        for item in top.all("transaction") {
             let table = item.table(&["name", "weight", "script", "file", "rare", "fails"])?;
             let script = table.one_of("transaction", &["script", "file"])?;
             transactions.push(Transaction {
                 name: name(&table, "transaction", &mut names)?,
                 weight: table.get("weight", |item| item.number(0..=1_000_000))?.unwrap_or(1),
                 script: if script.key == "file" { self.other_file(script)? } else { self.inline(script)? },
-                is_rare: flag(&table, "rare")?,
-                fails: flag(&table, "fails")?,
+                is_rare: table.flag("rare")?,
+                fails: table.flag("fails")?,
             });
         }
         if !has_workers && transactions.iter().all(|transaction| transaction.weight == 0) {
@@ -135,7 +153,7 @@ impl Reader<'_> {
             return Err(Flaw::new(0, "the file has no transaction with a weight above 0", suggestion));
         }
         let (mut invariants, mut names) = (Vec::new(), BTreeSet::new());
-        for item in all(top, "invariant") {
+        for item in top.all("invariant") {
             let table = item.table(&["name", "never", "finally"])?;
             let query = table.one_of("invariant", &["never", "finally"])?;
             let name = name(&table, "invariant", &mut names)?;
@@ -154,7 +172,7 @@ impl Reader<'_> {
             invariants,
             retry: retry.unwrap_or_else(|| [Retry::Conflict, Retry::Deadlock].into()),
             retries: top.get("retries", |item| item.number(0..=MAX_RETRIES))?.unwrap_or(DEFAULT_RETRIES),
-            expected: all(top, "expect").into_iter().map(sqlstate).collect::<Result<_, _>>()?,
+            expected: top.all("expect").into_iter().map(sqlstate).collect::<Result<_, _>>()?,
             hot_spots: top.get("hot_spots", Item::boolean)?.unwrap_or(true),
             faults: Vec::new(),
             excused: BTreeSet::new(),
@@ -209,14 +227,6 @@ impl Reader<'_> {
             item.flaw(format!("{path}:{line}: {message}"), "save it as UTF-8, or write it with pg_dump --encoding UTF8")
         })
     }
-}
-
-fn all<'a>(table: &Table<'a>, key: &str) -> Vec<Item<'a>> {
-    table.items.get(key).map(|item| item.list()).unwrap_or_default()
-}
-
-pub(super) fn flag(table: &Table<'_>, key: &str) -> Result<bool, Flaw> {
-    Ok(table.get(key, Item::boolean)?.unwrap_or(false))
 }
 
 /// A file with commands runs only on PostgreSQL, so what describes Orrery's cluster could never have an effect.

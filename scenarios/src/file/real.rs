@@ -13,7 +13,6 @@ use super::export;
 use super::interleaving::Interleaving;
 use super::rules::{self, CREATE_TOLD, FILL_TOLD, Objection, ObjectionKind};
 use super::setup::next_statement;
-use super::source::{Flaw, Mistake, Source, quoted};
 use super::transcript::Ending;
 use super::workers::MAX_WORKERS;
 use super::{Call, ScenarioFile, run};
@@ -22,6 +21,7 @@ use crate::client::{Client, Failure};
 use crate::faults::FaultClass;
 use crate::recorder::Recorder;
 use crate::workloads::{Session, backoff_us, real::is_transient};
+use sim_core::file::{Flaw, Mistake, Source, quoted};
 
 /// SQL with these words reaches beyond the schema of the run.
 const FOREIGN: [&str; 9] = [

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::source::{quoted, suggest};
 use super::{Application, Call, IsolationLevel, ScenarioFile};
 use crate::scenario::Scenario;
 use crate::workloads::{Operation, Workload};
+use sim_core::file::quoted;
+use sim_hardware::spelling::suggest;
 
 impl ScenarioFile {
     /// Fits a call of an earlier version of this file. The random functions keep their values in order, and further ones draw theirs.

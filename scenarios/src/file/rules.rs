@@ -14,11 +14,12 @@ use super::application::{Application, Invariant, MAX_STATEMENT_STEPS, Rule};
 use super::interleaving::{Interleaving, Origin, Statement, Transaction};
 use super::replica::{Logged, Replica};
 use super::setup::Image;
-use super::source::{Flaw, Mistake, quoted};
 use super::transcript::{Ending, Sent, Transcript};
 use crate::client::Rows;
+use crate::file::places::flaw_of_sql;
 use crate::recorder::Recorder;
 use crate::scenario::Scenario;
+use sim_core::file::{Mistake, quoted};
 
 pub(super) const CREATE_TOLD: &str = "CREATE TABLE sim.told (serial bigint PRIMARY KEY, client integer, name text, variables jsonb, \
                            outcome text, sqlstate text, attempts integer)";
@@ -97,7 +98,7 @@ impl Attempt<'_> {
 /// The statements of a run of a scenario file. Without its committed log, it lacks the commits that no client was told of.
 pub fn interleaving_of(scenario: &Scenario, recorder: &Recorder, log: &[Logged]) -> Interleaving {
     let attempts = attempts(recorder);
-    let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
+    let mut history = History::of(scenario, &attempts);
     for logged in log {
         history.apply(logged);
     }
@@ -108,7 +109,7 @@ pub fn interleaving_of(scenario: &Scenario, recorder: &Recorder, log: &[Logged])
 pub(super) fn check(application: &Application, image: &Image) -> Result<(), Mistake> {
     let replica = Replica::on(image.store.clone(), Dialect::Postgres).expect("a node has written the store");
     for invariant @ Invariant { query, .. } in &application.invariants {
-        evaluate(&replica, invariant, &[], 0).map_err(|error| query.mistake(Flaw::of_sql(0, &query.text, &error)))?;
+        evaluate(&replica, invariant, &[], 0).map_err(|error| query.mistake(flaw_of_sql(0, &query.text, &error)))?;
     }
     Ok(())
 }
@@ -130,7 +131,7 @@ pub fn judge(
     if rules.is_empty() && refuted.is_none() {
         return vacuity;
     }
-    let mut history = History { replica: Replica::of(scenario), attempts: &attempts, commits: Vec::new() };
+    let mut history = History::of(scenario, &attempts);
     let mut check = |history: &History<'_>, at_ns: Option<u64>| {
         let time = at_ns.or(log.last().map(|last| last.at_ns + 1)).unwrap_or(0);
         for rule in rules.iter().filter(|rule| rule.is_lasting() || at_ns.is_none()) {
@@ -236,7 +237,8 @@ fn explained(history: &History<'_>, plain: Objection) -> Objection {
     let explanation = anomaly::explain(history, suspect);
     let when = if at_ns.is_some() { "" } else { " in the end" };
     let mut objection = because(&format!("{when}{}", explanation.cause));
-    objection.evidence.extend(explanation.lines);
+    let remedy = explanation.remedy(history.level);
+    objection.evidence.extend(explanation.lines.into_iter().chain(remedy));
     Objection { operations: explanation.operations, ..objection }
 }
 
@@ -285,11 +287,13 @@ fn refutation(history: &History<'_>, attempt: &Attempt<'_>) -> Objection {
     };
     let explanation = anomaly::explain(history, Suspect::Attempt(attempt));
     let with = if values.is_empty() { String::new() } else { format!(", with {values}") };
+    let remedy = explanation.remedy(history.level);
     Objection {
         kind: ObjectionKind::Assertion,
         name: slug(attempt.name),
         message: format!("an assertion of {} fails in T{}{}", quoted(attempt.name), attempt.id, explanation.cause),
-        evidence: [vec![format!("{place}: {condition}{with}")], explanation.lines].concat(),
+        evidence: [vec![format!("{place}: {condition}{with}")], explanation.lines, remedy.into_iter().collect()]
+            .concat(),
         at_ns: attempt.complete,
         operations: explanation.operations,
         serials: vec![attempt.transcript.serial],

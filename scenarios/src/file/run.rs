@@ -11,10 +11,10 @@ use checkers::history::Outcome;
 use super::application::{Application, OF_ATTEMPT};
 use super::interleaving::Reply;
 use super::script::{Capture, Command, Expression, Script, Value, Variables, substitute};
-use super::source::Source;
 use super::transcript::{Ending, Sent, Transcript};
 use crate::client::{Client, Failure, Rows};
 use crate::workloads::{Session, backoff_us};
+use sim_core::file::Source;
 
 /// The longest `\sleep`. The time of the clients is over before it.
 const DAY_US: u64 = 86_400_000_000;

@@ -20,9 +20,10 @@ use engine_postgres::driver::{Reply, encode};
 use engine_postgres::message::{Backend, Frontend, Status};
 use engine_postgres::{Admission, Connection, Effect, Response};
 
-use super::source::{Flaw, Mistake, Source, first_word};
 use super::{Application, START_MS};
+use crate::file::places::{first_word, flaw_of_sql};
 use crate::{Replacement, StorageOptions};
+use sim_core::file::{Flaw, Mistake, Source};
 
 /// The most steps of one statement. A step is a row that an operator looks at.
 const MAX_STEPS: u64 = 20_000_000;
@@ -114,8 +115,11 @@ impl Host {
         let mut rest = 0;
         while let Some(Statement { at, sql, data }) = next_statement(text, &mut rest)? {
             self.execute(sql, data).map_err(|(error, within)| match within {
-                Some(within) => Flaw { at: at + within, ..Flaw::of_sql(at, sql, &error) },
-                None => Flaw::of_sql(at, sql, &error),
+                Some(within) => {
+                    let Flaw { message, suggestion, .. } = flaw_of_sql(at, sql, &error);
+                    Flaw::new(at + within, message, suggestion)
+                }
+                None => flaw_of_sql(at, sql, &error),
             })?;
             if self.node.machine().store().storage().status().size >> 20 >= MAX_MIB {
                 let message = format!("with this statement, the setup has more than {MAX_MIB} MiB of data");
@@ -124,7 +128,7 @@ impl Host {
         }
         match self.status {
             // A dump changes the search path, which must not hold for the next file.
-            Status::Idle => self.execute("DISCARD ALL", "").map_err(|(error, _)| Flaw::of_sql(0, text, &error)),
+            Status::Idle => self.execute("DISCARD ALL", "").map_err(|(error, _)| flaw_of_sql(0, text, &error)),
             _ => Err(Flaw::new(text.trim_end().len(), "the setup ends within a transaction", "add COMMIT")),
         }
     }

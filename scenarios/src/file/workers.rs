@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::source::Flaw;
-use super::table::{Item, Table};
+use sim_core::file::Flaw;
+use sim_core::file::table::{Item, Table};
 
 /// Of all kinds together. Each is a process, and has a backend of PostgreSQL.
 pub(super) const MAX_WORKERS: u32 = 32;
@@ -53,7 +53,7 @@ pub(super) fn read(
             name: name(&table)?,
             command: command(table.one_of("worker", &["command"])?)?,
             count: table.get("count", |item| item.number(1..=MAX_WORKERS))?.unwrap_or(1),
-            is_rare: super::read::flag(&table, "rare")?,
+            is_rare: table.flag("rare")?,
         })
     };
     let workers = list.list().into_iter().map(worker).collect::<Result<Vec<_>, Flaw>>()?;

@@ -70,6 +70,7 @@ pub async fn send_if_plain(socket: &mut Socket, hub: &Hub, allows_stale: bool) -
 
 /// Sends a backup of the hub's node.
 pub async fn send(socket: &mut Socket, hub: &Hub, allows_stale: bool) -> io::Result<()> {
+    engine::probe!("an operator takes a backup");
     tracing::info!("an operator takes a backup");
     let last = send_parts(socket, hub, allows_stale).await;
     hub.observation.count_backup(matches!(last, Ok(Piece::End)));

@@ -133,6 +133,7 @@ async fn write(mut writer: WriteHalf<Socket>, mut queue: UnboundedReceiver<Bytes
         writer.shutdown().await
     };
     if let Err(error) = write_all.await {
+        engine::probe!("a write to a peer has failed");
         tracing::debug!(%error, "cannot write to a peer");
     }
     std::future::pending().await

@@ -40,6 +40,7 @@ pub async fn require_original(
 }
 
 async fn appears_at(address: &str, cluster: ClusterId, id: NodeId, network: &Network) -> bool {
+    engine::probe!("a server has moved to another address");
     tracing::info!(address, "the node has moved, and makes sure that it does not run at its old address too");
     let runtime = &network.runtime;
     let deadline = runtime.now() + WATCH;

@@ -45,6 +45,7 @@ impl Handover {
     }
 
     pub fn begin_to_hold(&mut self, raft: &Raft) {
+        engine::probe!("a server holds back transactions for a handover");
         self.hold = Some(Hold { term: raft.term(), ticks: 0 });
     }
 
@@ -65,6 +66,7 @@ impl Handover {
         if (is_drained || drain.ticks >= MAX_DRAIN_TICKS)
             && let Err(refused) = node.transfer_leadership(drain.successor)
         {
+            engine::probe!("a handover waits for a successor");
             tracing::debug!(%refused, "the handover waits for a successor");
         }
     }

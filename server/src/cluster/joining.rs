@@ -46,6 +46,7 @@ pub async fn enroll(network: &Network, settings: &Settings, own_address: &str) -
             return Err(Error::Join(reasons.join("; ")));
         }
         if reasons != earlier {
+            engine::probe!("a server cannot join yet");
             tracing::warn!("cannot join the cluster yet: {}", reasons.join("; "));
         }
         runtime.sleep(JOIN_PAUSE).await;

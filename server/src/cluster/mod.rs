@@ -179,6 +179,7 @@ impl Cluster {
                 continue;
             }
             if self.membership.contacts.remove(&id).is_some() {
+                engine::probe!("a server learns that a node has left");
                 tracing::info!(id, "a node has left the cluster");
                 self.membership.met.remove(&id);
                 self.is_dirty = true;

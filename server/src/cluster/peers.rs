@@ -64,6 +64,7 @@ impl Peers {
 
     pub fn closed(&mut self, id: ConnectionId) {
         if self.is_current(id) {
+            engine::probe!("a server has lost its connection to a peer");
             tracing::info!(id.peer, "lost the connection to a node");
             self.connections.remove(&id.peer);
         }
@@ -95,6 +96,7 @@ impl Cluster {
     pub(super) fn tick_peers(&mut self) {
         let peers = &mut self.peers;
         for (peer, _) in peers.connections.extract_if(.., |_, connection| connection.tick() >= SILENT_TICKS) {
+            engine::probe!("a server has dropped a silent peer");
             tracing::info!(peer, "dropped the connection to a silent node");
         }
         if peers.now.is_multiple_of(PING_TICKS) {

@@ -122,7 +122,7 @@ fn prepare(scenario: &Scenario) -> anyhow::Result<()> {
 
 fn why(scenario: &Scenario, command: &Why) -> anyhow::Result<u8> {
     let run = Run::confirmed(scenario);
-    let look = |_| format!("{} show {}", program::command(), command.path.display());
+    let look = |_| program::command_for("show", &command.path);
     command.run(scenario.seed, &run.report.outcome, &|options| why::estimate(scenario, &run, options), &look)
 }
 

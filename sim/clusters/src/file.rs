@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use scenarios::file::Mistake;
 use scenarios::file::quoted;
-use scenarios::file::table::{self, Flaw, Item, Table};
 use sim_clients::{Judge, Options};
+use sim_core::file::Flaw;
+use sim_core::file::table::{self, Item, Table};
 
 use sim_supervisor::cluster::{Names, ZeroTails};
 

@@ -10,10 +10,11 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use scenarios::file::export::row_holds;
-use scenarios::file::{IsolationLevel, ScenarioFile, parse_duration, table};
+use scenarios::file::{IsolationLevel, ScenarioFile, parse_duration};
 use sim_clients::{OwnServer, Promise, Story};
 use sim_core::System;
 use sim_core::command::{Choices, Flag};
+use sim_core::file::table;
 use sim_core::hardware::faults::{FaultName, Selection};
 use sim_core::sweep::Options;
 use sim_supervisor::cluster::{Names, ZeroTails};

@@ -10,7 +10,7 @@ use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::verdict::Verdict;
-use sim_core::{Description, Note, Played, Purpose, System};
+use sim_core::{Description, Played, Purpose, System};
 use sim_supervisor::dependencies::{Dependencies, Opened};
 
 use crate::cluster::Cluster;
@@ -107,9 +107,7 @@ impl System for Programs {
         };
         let mut played = Played::from(run.report);
         if purpose == Purpose::Story {
-            let entries = (1..).zip(&run.timeline.entries);
-            played.story =
-                entries.map(|(event, it)| Note { at_ns: it.at_us * 1_000, event, text: it.sentence() }).collect();
+            played.story = run.timeline.events();
         }
         if purpose == Purpose::Suspects {
             played.log = run.timeline.entries.into_iter().filter(|it| it.what == What::Log).map(|it| it.text).collect();

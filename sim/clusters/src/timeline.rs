@@ -2,12 +2,13 @@
 //!
 //! The number of an event, as verdicts and `why` name it, is its place in this list, counted from 1.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use checkers::history::Outcome as Answer;
 use serde::Serialize;
 use sim_clients::{Judgement, Verdict};
+use sim_core::event::{self, Event};
 use sim_core::report::moment;
 use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
 
@@ -40,6 +41,9 @@ pub(crate) enum What {
     /// The run enters its next phase.
     Phase,
     Event,
+    /// A server starts.
+    #[serde(rename = "event")]
+    Start,
     /// A server has ended by itself.
     Exit {
         /// `None` if it does not count against the server.
@@ -78,8 +82,16 @@ impl Entry {
         let Self { node, text, what, .. } = self;
         match what {
             What::Log => format!("{} | {text}", node.map_or_else(|| "client".into(), name)),
-            What::Operation { client, .. } => {
-                format!("client {client}{}: {text}", node.map_or(String::new(), |node| format!(" at {}", name(node))))
+            What::Operation { client, answer, .. } => {
+                let end = match answer {
+                    Answer::Ok => "",
+                    Answer::Failed => " (failed)",
+                    Answer::Unknown => " (its outcome is unknown)",
+                };
+                format!(
+                    "client {client}{}: {text}{end}",
+                    node.map_or(String::new(), |node| format!(" at {}", name(node)))
+                )
             }
             _ => text.clone(),
         }
@@ -119,6 +131,35 @@ impl Timeline {
         timeline
     }
 
+    /// The entries as the events that all systems have.
+    pub fn events(&self) -> Vec<Event> {
+        let mut lives = BTreeMap::new();
+        let event = |(n, entry): (u64, &Entry)| {
+            let (node, text) = (entry.node.map(|node| node as u8 + 1), entry.text.clone());
+            let what = match &entry.what {
+                What::Start => {
+                    event::What::Starts { life: *lives.entry(node).and_modify(|life| *life += 1).or_insert(1) }
+                }
+                What::Exit { .. } => event::What::Stops { why: text },
+                What::Fault { kind, until_us, .. } => {
+                    event::What::fault(kind.name(), text, node, Some(until_us * 1_000))
+                }
+                What::Operation { client, since_us, answer, .. } if let Ok(client) = client.parse() => {
+                    let outcome = match answer {
+                        Answer::Ok => event::Outcome::Ok,
+                        Answer::Failed => event::Outcome::Failed,
+                        Answer::Unknown => event::Outcome::Unknown,
+                    };
+                    let text = entry.node.map_or(String::new(), |node| format!("at {}: ", name(node))) + &text;
+                    event::What::Answer { client, outcome, text, since_ns: Some(since_us * 1_000) }
+                }
+                _ => event::What::note(entry.sentence()),
+            };
+            Event { n, at_ns: entry.at_us * 1_000, node, what }
+        };
+        (1..).zip(&self.entries).map(event).collect()
+    }
+
     /// How many entries there are up to this time.
     pub fn count_until(&self, us: u64) -> usize {
         self.entries.partition_point(|entry| entry.at_us <= us)
@@ -135,7 +176,7 @@ impl Timeline {
             EventKind::ClientsStarted => phase("the clients start"),
             EventKind::Healed => phase("the faults end"),
             EventKind::FinalClientStarted => phase("the final client starts"),
-            EventKind::Started { node } => on(node, "starts"),
+            EventKind::Started { node } => (Some(node), format!("{} starts", name(node)), What::Start),
             EventKind::Ready { node } => on(node, "is ready"),
             EventKind::Exited { node, exit } => {
                 let unprovoked = crash::judge(scenario, outcome, node, time, exit);

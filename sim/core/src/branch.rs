@@ -18,6 +18,11 @@ use crate::overlaps::Overlaps;
 /// The probe of planted bugs. A real bug has none, so no search may aim at it.
 pub const PLANTED: &str = "a planted bug acted";
 
+/// Whether a probe tells what the code has done. The others count step checks and planted bugs.
+pub fn is_of_behaviour(probe: &str) -> bool {
+    probe != PLANTED && !probe.starts_with(engine_base::check::PREFIX)
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]

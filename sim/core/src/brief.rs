@@ -35,9 +35,15 @@ impl Detail {
             return report::described(seed, description);
         }
         let mut text = format!("universe {seed}: scenario {} (-v shows more)\n", description.name);
-        for (label, value) in description.rows.iter().filter(|(label, _)| label != Description::KNOBS).take(DRAWN_ROWS)
-        {
-            self.row(&mut text, label, value, 1);
+        let rows: Vec<_> = description.rows.iter().filter(|(label, _)| label != Description::KNOBS).collect();
+        let (shown, hidden) = rows.split_at(rows.len().min(DRAWN_ROWS));
+        // The rows of a list begin with the same word, like `at` or `life`.
+        let kind = |label: &str| label.split(' ').next().map(str::to_owned);
+        for (place, (label, value)) in (1..).zip(shown) {
+            match hidden.iter().filter(|(other, _)| place == shown.len() && kind(other) == kind(label)).count() {
+                0 => self.row(&mut text, label, value, 1),
+                more => self.row(&mut text, label, &format!("{value}; and {more} more"), 1),
+            }
         }
         text
     }

@@ -10,6 +10,8 @@
 //! | [`isolation`] | gives each run a thread, and catches its panics |
 //! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
 //! | [`account`] | counts how often each thing that a user has written was exercised |
+//! | [`event`], [`explanation`], [`page`] | record what happens in a run, and tell it in a terminal or draw it in a browser |
+//! | [`directed`], [`file`](mod@file) | place faults at times and probes, as a user's file says |
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
 //! | `state`, `worker` | let sweeps go on every night: remember seeds and failures, and outlive universes that hang or abort |
@@ -18,8 +20,8 @@
 //! | [`odds`] | finds the moment from which a failure was certain |
 //! | [`command`] | the command line of all programs that are built on the core |
 //!
-//! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses only `engine-base`, for the
-//! trait `Disk` and for probes.
+//! This crate knows neither SQL nor Raft, and needs no compiler flag. Of Orrery it uses `engine-base`, for the
+//! trait `Disk` and for probes, and the frame of the checkers' pages.
 //!
 //! Generic code is compiled again for each system. So the loops of sweeps and of shrinking, and all formatting, work on
 //! data without a type parameter.
@@ -33,15 +35,21 @@ mod brief;
 pub mod caveats;
 pub mod command;
 pub mod digest;
+pub mod directed;
+pub mod event;
+pub mod explanation;
+pub mod file;
 pub mod host;
 pub mod isolation;
 pub mod machine;
+mod needs;
 #[doc(hidden)]
 pub mod neighbours;
 pub mod odds;
 #[doc(hidden)]
 pub mod overlaps;
 pub mod pace;
+pub mod page;
 pub mod program;
 #[doc(hidden)]
 pub mod record;
@@ -63,5 +71,5 @@ pub mod verdict;
 mod worker;
 
 pub use sim_hardware as hardware;
-pub use system::{Description, Note, Played, Purpose, System};
+pub use system::{Description, Played, Purpose, System};
 pub use universe::{Remarks, Universe};

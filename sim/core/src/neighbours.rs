@@ -14,20 +14,20 @@ use crate::hardware::draw::{Dice, below};
 use crate::{System, shrink};
 
 /// An endless list, which depends only on the scenario.
-pub struct Neighbours<'a, S: System> {
-    scenario: &'a S::Scenario,
+pub struct Neighbours<S: System> {
+    scenario: S::Scenario,
     reduced: Vec<S::Scenario>,
 }
 
-impl<'a, S: System> Neighbours<'a, S> {
-    pub fn of(scenario: &'a S::Scenario) -> Self {
+impl<S: System> Neighbours<S> {
+    pub fn of(scenario: &S::Scenario) -> Self {
         let mut reduced = shrink::proposals::<S>(scenario);
         // A time limit may allow only the first few, and these should not all lack the same kind of thing.
         let mut dice = Dice::of([0; 4]);
         for last in 1..reduced.len() {
             reduced.swap(last, below(&mut dice, last as u64 + 1) as usize);
         }
-        Self { scenario, reduced }
+        Self { scenario: scenario.clone(), reduced }
     }
 
     /// The reduced neighbours with the seed of the scenario.
@@ -36,7 +36,7 @@ impl<'a, S: System> Neighbours<'a, S> {
     }
 
     pub fn reseeded(&self, index: usize) -> S::Scenario {
-        with_later_seed::<S>(self.scenario, index + 1)
+        with_later_seed::<S>(&self.scenario, index + 1)
     }
 
     pub(crate) fn is_reduced(&self, index: usize) -> bool {

@@ -40,7 +40,7 @@ pub fn command() -> String {
     };
     let called = Path::new(&called);
     if std::env::var_os("CARGO_PKG_NAME").is_none() {
-        called.display().to_string()
+        word(called)
     } else if called.parent().is_some_and(|folder| folder.ends_with("release")) {
         format!("cargo run --release {options}")
     } else if called.parent().is_some_and(|folder| folder.ends_with("edit")) {
@@ -48,4 +48,15 @@ pub fn command() -> String {
     } else {
         declared.into()
     }
+}
+
+/// A path as one word of a shell.
+pub fn word(path: impl AsRef<Path>) -> String {
+    let text = path.as_ref().to_string_lossy();
+    shlex::Quoter::new().allow_nul(true).quote(&text).expect("only a NUL is refused").into_owned()
+}
+
+/// A subcommand of this program for a file, like `sim replay 'my failure.json'`.
+pub fn command_for(subcommand: &str, file: impl AsRef<Path>) -> String {
+    format!("{} {subcommand} {}", command(), word(file))
 }

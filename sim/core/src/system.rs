@@ -9,6 +9,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::branch::Branch;
+use crate::directed::{Action, Directions};
+use crate::event::Event;
 use crate::report::{Report, Undone};
 use crate::shrink::{Shrinker, Size};
 use crate::verdict::Verdict;
@@ -32,6 +34,9 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
     /// Whether the system implements [`System::branched`], which `sweep --guided` needs.
     #[doc(hidden)]
     const CAN_BRANCH: bool = false;
+
+    /// What a [directed](crate::directed) test can do to the system.
+    const ACTIONS: &'static [Action] = &[];
 
     /// Everything that decides how a run goes, as plain data: options, operations, faults, and the seed of the random
     /// choices that are made during the run.
@@ -62,6 +67,16 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
     #[doc(hidden)]
     fn branched(scenario: Self::Scenario, _branch: Branch) -> Self::Scenario {
         scenario
+    }
+
+    /// The place in a scenario for what a directed test asks for. `None` if the system has no such tests.
+    fn directions(_scenario: &mut Self::Scenario) -> Option<&mut Directions> {
+        None
+    }
+
+    /// Each single fault that a seed has drawn, in words, and the scenario without it. `whatif` offers these.
+    fn without_each_fault(_scenario: &Self::Scenario) -> Vec<(String, Self::Scenario)> {
+        Vec::new()
     }
 
     /// For a system of real programs: adds to a scenario what its run with this digest has taken from the machine.
@@ -116,9 +131,14 @@ pub trait System: Copy + Debug + Default + Eq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether a probe of the program is in the code of this system. A sweep lists those that were never passed.
+    /// Whether a long sweep should pass a probe of the program. It lists those that were never passed.
     fn has_probe(_probe: &Probe) -> bool {
         true
+    }
+
+    /// Whether a probe is in code that this system runs. `probes` lists these, and a directed test can name them.
+    fn runs_probe(probe: &Probe) -> bool {
+        Self::has_probe(probe)
     }
 
     /// Whether a function of this program, like `my_engine::log::Log::append`, can be a [suspect](crate::suspects). Those of the
@@ -174,7 +194,7 @@ pub struct Played<R> {
     /// The checkers that had nothing to compare. Shrinking adds none, so a small trace still tests what the large one did.
     pub idle: BTreeSet<&'static str>,
     /// What happened, in order.
-    pub story: Vec<Note>,
+    pub story: Vec<Event>,
     /// The lines that the programs under test have printed. For code without probes, these are its [suspects](crate::suspects).
     pub log: Vec<String>,
 }
@@ -183,14 +203,4 @@ impl<R> From<Report<R>> for Played<R> {
     fn from(report: Report<R>) -> Self {
         Self { report, idle: BTreeSet::new(), story: Vec::new(), log: Vec::new() }
     }
-}
-
-/// One sentence about a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Note {
-    /// The virtual time in nanoseconds.
-    pub at_ns: u64,
-    /// How many events the digest had covered by then.
-    pub event: u64,
-    pub text: String,
 }

@@ -138,7 +138,7 @@ impl Header {
 }
 
 /// The lines and columns of a converted trace mean nothing to the user, so its error only names the field.
-fn without_position(error: &serde_json::Error) -> serde_json::Error {
+pub(crate) fn without_position(error: &serde_json::Error) -> serde_json::Error {
     let text = error.to_string();
     serde::de::Error::custom(text.rsplit_once(" at line ").map_or(text.as_str(), |(reason, _)| reason))
 }

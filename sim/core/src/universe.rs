@@ -2,11 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context as _;
 use commands::files;
 use serde::Serialize;
 
+use crate::account::Item;
 use crate::branch::Branch;
-use crate::report::{Counts, Report, Undone};
+use crate::directed::Ability;
+use crate::report::{Counts, Report, Undone, moment};
 use crate::trace::Trace;
 use crate::verdict::Verdict;
 use crate::{Description, Played, Purpose, System, shrink};
@@ -35,7 +38,7 @@ impl Universe {
         self.0.describe()
     }
 
-    pub(crate) fn system(&self) -> &'static str {
+    pub fn system(&self) -> &'static str {
         self.0.system()
     }
 
@@ -54,12 +57,28 @@ impl Universe {
 
     /// The content of the file that [`Universe::save`] writes.
     pub(crate) fn trace(&self, report: &Report) -> Vec<u8> {
-        self.0.trace(report)
+        self.trace_with(report, Vec::new())
+    }
+
+    /// The same, with further things that its failure needs.
+    pub(crate) fn trace_with(&self, report: &Report, needs: Vec<Item>) -> Vec<u8> {
+        self.0.trace(report, needs)
     }
 
     /// Saves the trace of a run that has ended with this report.
-    pub(crate) fn save(&self, report: &Report, path: &Path) -> Result<(), files::Error> {
-        files::write(path, &self.0.trace(report))
+    pub fn save(&self, report: &Report, path: &Path) -> Result<(), files::Error> {
+        files::write(path, &self.trace(report))
+    }
+
+    /// Each single fault in words, and the universe without it.
+    pub fn without_each_fault(&self) -> Vec<(String, Self)> {
+        self.0.without_each_fault()
+    }
+
+    /// Adds a fault from a line with the keys of a `[[fault]]`, and also returns it in words. Its time is one of the story, in which the
+    /// faults begin at `begin_us`.
+    pub fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Self)> {
+        self.0.with_fault(line, begin_us)
     }
 
     /// See [`System::past`].
@@ -105,7 +124,11 @@ trait Erased {
 
     fn describe(&self) -> Description;
 
-    fn trace(&self, report: &Report) -> Vec<u8>;
+    fn trace(&self, report: &Report, needs: Vec<Item>) -> Vec<u8>;
+
+    fn without_each_fault(&self) -> Vec<(String, Universe)>;
+
+    fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Universe)>;
 
     fn past(&self, excused: &Verdict) -> Option<Universe>;
 
@@ -152,8 +175,35 @@ impl<S: System> Erased for Typed<S> {
         S::describe(&self.0)
     }
 
-    fn trace(&self, report: &Report) -> Vec<u8> {
-        Trace::<S>::of_run(self.0.clone(), report).json()
+    fn trace(&self, report: &Report, needs: Vec<Item>) -> Vec<u8> {
+        let mut trace = Trace::<S>::of_run(self.0.clone(), report);
+        trace.needs.extend(needs);
+        trace.json()
+    }
+
+    fn without_each_fault(&self) -> Vec<(String, Universe)> {
+        let mut all = S::without_each_fault(&self.0);
+        for place in 0.. {
+            let mut scenario = self.0.clone();
+            let Some(directions) = S::directions(&mut scenario).filter(|it| place < it.faults.len()) else { break };
+            all.push((directions.faults.remove(place).to_string(), scenario));
+        }
+        all.into_iter().map(|(fault, scenario)| (fault, Universe::of::<S>(scenario))).collect()
+    }
+
+    fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Universe)> {
+        let mut scenario = self.0.clone();
+        let directions = S::directions(&mut scenario)
+            .with_context(|| format!("no fault can be added to a trace of `{}`", S::NAME))?;
+        let mut fault = Ability::of::<S>().parse_fault("--with", line)?;
+        let text = fault.to_string();
+        if fault.cue.is_none() {
+            let after_us = u64::from(fault.after_us).checked_sub(begin_us);
+            fault.after_us =
+                after_us.with_context(|| format!("faults can come only from {} on", moment(begin_us * 1_000)))? as u32;
+        }
+        directions.faults.push(fault);
+        Ok((text, Universe::of::<S>(scenario)))
     }
 
     fn past(&self, excused: &Verdict) -> Option<Universe> {

@@ -19,6 +19,7 @@ use engine::probe::Probe;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::{self, Directions};
 use sim_core::machine::{self, Class, Drive, Invalid, Plan, Subject, scaled};
 use sim_core::report::{Report, number};
 use sim_core::shrink::{Dimension, Shrinker, Size};
@@ -98,6 +99,7 @@ impl sim_harness::FromBytes for Embedded {
 impl System for Embedded {
     const NAME: &'static str = "embedded";
     const CAN_BRANCH: bool = true;
+    const ACTIONS: &'static [directed::Action] = machine::ACTIONS;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -105,7 +107,19 @@ impl System for Embedded {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        !["server/", "sim/", "engine/raft", "engine/src/node"].iter().any(|layer| probe.file.starts_with(layer))
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        scenario.without_each_fault()
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {

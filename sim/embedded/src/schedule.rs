@@ -101,14 +101,14 @@ impl Schedule {
             AimedFault::Kill if disk.is_running() => {
                 disk.process_crash();
                 machine.count_fault("process crash");
-                machine.record("the process is killed".into());
+                machine.record_fault("process crash", "the process is killed".into());
                 Aim::None
             }
             AimedFault::FullDisk if !machine.is_short_of_space() => {
                 disk.set_capacity(Some(disk.used()));
                 self.was_full.set(true);
                 machine.count_fault("disk full");
-                machine.record("the disk is full for a moment".into());
+                machine.record_fault("disk full", "the disk is full for a moment".into());
                 Aim::DiskIsFull
             }
             _ => Aim::None,

@@ -8,7 +8,8 @@
 //! | [`knobs`], [`StorageOptions`], [`Layout`], [`Engine`], [`Configurations`] | the options of the engine, as plain data |
 //! | [`encryption`], [`coroutines`] | a disk as a process sees it, and statements that can be suspended |
 //! | [`checks`] | the Raft monitor's view of a node, its locks, its gauges, and the comparison of replicas |
-//! | [`adapter`], [`program!`], [`story`] | all commands of `sim`, and a small program with that one system |
+//! | [`standing`] | the role and the log of a node, as events |
+//! | [`adapter`], [`program!`] | all commands of `sim`, and a small program with that one system |
 
 mod allocator;
 pub mod checks;
@@ -22,16 +23,16 @@ pub mod logging;
 mod overrides;
 mod program;
 mod source;
+pub mod standing;
 mod storage;
 mod stores;
-pub mod story;
 pub mod swarm;
 
 pub use allocator::Allocator;
 pub use configurations::Configurations;
 pub use layout::Layout;
 pub use overrides::{FaultsMode, MAX_STEPS, Overrides, machine_faults};
-pub use program::{adapter, is_of_orrery};
+pub use program::{adapter, is_of_orrery, is_only_for_tests};
 pub use source::{FromBytes, Source};
 pub use storage::{Replacement, StorageOptions};
 pub use stores::{Engine, is_probe_of_storage, shrink_plan};

@@ -1,12 +1,17 @@
-//! What the command line can fix in the scenario of a system, instead of its seed: the number of operations, and the faults.
+//! What the command line can fix in the scenario of a system, instead of its seed: the number of operations, the faults, and a directed test.
 
 use std::fmt;
 use std::str::FromStr;
 
+use anyhow::ensure;
+use commands::files;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Choices, Flag};
+use sim_core::directed::{Ability, Test};
+use sim_core::file::table::{self, Table};
 use sim_core::machine::{Class, Plan, expected_counts};
+use sim_core::{System, program};
 use sim_hardware::draw::{below, chance};
 use sim_hardware::faults::{self, FaultName, Selection};
 
@@ -63,6 +68,8 @@ pub struct Overrides {
     /// The only faults that can happen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub named_faults: Option<Vec<FaultName>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub test: Option<Test>,
 }
 
 /// The names of the faults of one machine with these destructive classes.
@@ -72,8 +79,14 @@ pub fn machine_faults(destructive: &[Class]) -> Vec<FaultName> {
 }
 
 impl Overrides {
-    pub(crate) fn of(choices: &Choices) -> anyhow::Result<Self> {
-        let (faults, named_faults) = match choices.faults()? {
+    /// A flag comes before the key of a directed test.
+    pub(crate) fn of<S: System<Overrides = Self>>(choices: &Choices) -> anyhow::Result<Self> {
+        let (mut test, mut selection, mut ops) = (None, choices.faults()?, choices.count(Flag::Ops, MAX_STEPS)?);
+        if let Some(path) = choices.text(Flag::Scenario) {
+            let (own, own_faults, own_ops) = read_test(Ability::of::<S>(), path)?;
+            (test, selection, ops) = (Some(own), selection.or(own_faults), ops.or(own_ops));
+        }
+        let (faults, named_faults) = match selection {
             None => (None, None),
             Some(Selection::None) => (Some(FaultsMode::None), None),
             Some(Selection::Light) => (Some(FaultsMode::Light), None),
@@ -88,7 +101,15 @@ impl Overrides {
                 (None, Some(names.into_iter().collect()))
             }
         };
-        Ok(Self { ops: choices.count(Flag::Ops, MAX_STEPS)?, faults, named_faults })
+        let plain = Self { ops, faults, named_faults, test: None };
+        test.iter().try_for_each(|test| test.check::<S>(&|seed| S::draw(seed, &plain))).map_err(anyhow::Error::msg)?;
+        Ok(Self { test, ..plain })
+    }
+
+    /// Draws the scenario of a seed, and lets a directed test change it.
+    pub fn directed<S: System>(&self, seed: u64, draw: fn(&Source, &Self) -> S::Scenario) -> S::Scenario {
+        let draw = |seed| draw(&Source::of_seed(seed), self);
+        self.test.as_ref().map_or_else(|| draw(seed), |test| test.scenario::<S>(seed, &draw))
     }
 
     /// The named faults, and the members of the named groups.
@@ -140,8 +161,31 @@ impl Overrides {
     }
 }
 
+/// Also returns the random faults and the number of operations that the file names.
+fn read_test(ability: Ability, path: &str) -> anyhow::Result<(Test, Option<Selection>, Option<usize>)> {
+    let (system, is_file) = (ability.system, path.contains(['.', '/']));
+    ensure!(
+        is_file,
+        "the system `{system}` has no workloads: leave out --scenario {path}, or name the file of a directed test"
+    );
+    let content = files::read(path.as_ref())?;
+    ensure!(
+        !table::top_keys(&content).iter().any(|key| key == "transaction"),
+        "{path} has transactions, and the system `{system}` has a workload of its own: leave out --system, or write system = \"cluster\""
+    );
+    let read = |top: &Table<'_>, test: &mut Test| {
+        top.one_of("test", &["system"])?;
+        for key in ["nodes", "clients"] {
+            top.get(key, |item| item.number(1..=100).map(|count| test.set(key, count)))?;
+        }
+        top.get("ops", |item| item.number(1..=MAX_STEPS as u32).map(|ops| ops as usize))
+    };
+    Ok(Test::read(ability, path, &content, &["nodes", "clients", "ops"], read)?)
+}
+
 impl fmt::Display for Overrides {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.test.iter().try_for_each(|test| write!(f, " --scenario {}", program::word(&test.path)))?;
         self.ops.iter().try_for_each(|ops| write!(f, " --ops {ops}"))?;
         self.faults.iter().try_for_each(|mode| write!(f, " --faults {mode}"))?;
         self.named_faults.iter().try_for_each(|names| write!(f, " --faults {}", FaultName::list(names.iter().copied())))

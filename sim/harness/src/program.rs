@@ -2,20 +2,21 @@
 
 use std::process::ExitCode;
 
+use engine::probe::Probe;
 use sim_core::System;
+use sim_core::branch::is_of_behaviour;
 use sim_core::command::{Adapter, Branching, CommandLine, Flag, Subjects};
 use sim_hardware::faults::FaultName;
 
-use crate::{Overrides, logging, story};
+use crate::{Overrides, logging};
 
-/// Makes a subject of a system with these faults. Its story explains its runs.
+/// Makes a subject of a system with these faults.
 pub fn adapter<S: System<Overrides = Overrides>>(
     about: &'static str,
     faults: Vec<FaultName>,
     branching: Branching<S>,
 ) -> Adapter<S> {
-    let mut adapter = Adapter::new(about, &[Flag::Ops], faults, Overrides::of, branching);
-    adapter.show = |scenario| story::show(&story::Run::of::<S>(scenario));
+    let mut adapter = Adapter::new(about, &[Flag::Ops, Flag::Scenario], faults, Overrides::of::<S>, branching);
     adapter.shrinks_in_workers = true;
     adapter.instrumented()
 }
@@ -23,9 +24,16 @@ pub fn adapter<S: System<Overrides = Overrides>>(
 /// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
 /// no suspect.
 pub fn is_of_orrery(path: &str) -> bool {
-    let observes =
-        ["::check::", "::checks::", "::assert_", "::listing::", "Error::"].iter().any(|part| path.contains(part));
+    let observes = ["::check::", "::checks::", "::assert_", "::listing::", "::driver::", "Error::"]
+        .iter()
+        .any(|part| path.contains(part));
     (path.starts_with("engine") || path.starts_with("server::")) && !observes
+}
+
+/// Whether a probe is one that the crate `server` has for directed tests. No sweep demands these, and no drawn fault waits for them,
+/// because a further probe would send each stored trace of servers another way.
+pub fn is_only_for_tests(probe: &Probe) -> bool {
+    probe.file.starts_with("server/") && is_of_behaviour(probe.name)
 }
 
 /// Defines `main`, for a program with the subjects that [`adapter`] gives. The first one is the default.

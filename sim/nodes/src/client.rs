@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
 use engine::sql::{self, Output, SqlState};
+use sim_core::event::{Outcome, What};
 use sim_core::record::Record;
 
 use super::machine::{SKEW_ROUNDS, true_time};
@@ -133,8 +134,16 @@ impl Client {
             context.model.intend((id, transaction), intent);
         }
         operation.divides_by_zero = chance(context.dice, if retry { 300_000 } else { 20_000 });
-        context.record.tell(format_args!("c{id} sends {statement:?} to n{gateway}, in transaction {transaction}"));
         let params = statement.parameters(operation.divides_by_zero);
+        context.record.show(Some(gateway), || {
+            let values: Vec<String> = params.iter().map(|value| format!("{:.20}", value.to_string())).collect();
+            let with = if values.is_empty() { String::new() } else { format!(" with ({})", values.join(", ")) };
+            let again = if retry { " again" } else { "" };
+            What::Request {
+                client: id as u32,
+                text: format!("sends{again}, in transaction {transaction}: {}{with}", statement.sql()),
+            }
+        });
         Body::Execute { sql: statement.sql().into(), params, transaction, begun, retry }
     }
 
@@ -206,14 +215,18 @@ impl Client {
                 }
             }
             ReplyBody::Executed { output, snapshot, committed } => {
-                context
-                    .record
-                    .tell(format_args!("c{id} gets {:?} at {snapshot:?}, commit {committed:?}", integers(output)));
+                context.record.show(Some(self.gateway), || {
+                    let read = snapshot.map_or(String::new(), |position| format!(", read at {position}"));
+                    let wrote = committed.map_or(String::new(), |position| format!(", committed at {position}"));
+                    What::answer(id as u32, Outcome::Ok, format!("gets {:?}{read}{wrote}", integers(output)))
+                });
                 self.position = self.position.max(committed.or(*snapshot).unwrap_or(0));
                 self.succeed(output, snapshot.unwrap_or(0), *committed, context)?;
             }
             ReplyBody::Failed(error) => {
-                context.record.tell(format_args!("c{id} gets {error}"));
+                let is_in_doubt = error.state == SqlState::STATEMENT_COMPLETION_UNKNOWN;
+                let outcome = if is_in_doubt { Outcome::Unknown } else { Outcome::Failed };
+                context.record.show(Some(self.gateway), || What::answer(id as u32, outcome, format!("gets {error}")));
                 self.fail(error, context)?;
             }
         }

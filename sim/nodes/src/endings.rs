@@ -139,7 +139,7 @@ impl World<'_> {
             self.running(id).clock_error_ms = error_ms;
         } else if ending == Ending::Repetition {
             let until = self.round + CALM_ROUNDS;
-            self.network.rules.push(Rule { scope: Scope::All, effect: Effect::Repeat, ppm: 700_000, until });
+            self.add_rule(Rule { scope: Scope::All, effect: Effect::Repeat, ppm: 700_000, until });
         }
         self.pass(CALM_ROUNDS)?;
         self.running(id).clock_error_ms = 0;

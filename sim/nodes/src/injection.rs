@@ -5,16 +5,18 @@ use std::collections::BTreeSet;
 use engine::disk::{self, Disk, File as _};
 use engine::node::{NEXT_VERSION, Wait};
 use engine::raft::{Payload, Plan, Role};
+use sim_core::event::What;
+use sim_core::file::Us;
 use sim_core::machine::scaled;
 
 use super::faults::{Aim, Fault, LONGEST_ROUNDS, Step};
-use super::machine::{Machine, STORE};
-use super::network::{Effect, Network, Rule};
+use super::machine::{Machine, ROUND_MS, STORE};
+use super::network::{Effect, Network, Rule, Scope};
 use super::world::{Phase, World};
 use super::{Broken, choose};
 use engine::node::Node;
 use sim_hardware::disk::SimDisk;
-use sim_hardware::draw::{below, chance};
+use sim_hardware::draw::{MILLION, below, chance};
 use sim_harness::LOG;
 
 const SNAPSHOT: &str = "raft/snapshot";
@@ -25,6 +27,8 @@ const AIM_ROUNDS: u64 = 30;
 impl World<'_> {
     pub fn disturb(&mut self, steps: &[Step]) -> Result<(), Broken> {
         let mut id = self.any_id();
+        self.record.show(None, || What::Unrest);
+        self.director.begin(self.record.now_ns);
         for step in steps {
             self.phase = Phase::Faults;
             self.quota = step.operations;
@@ -33,6 +37,11 @@ impl World<'_> {
                 self.strike(step.fault, id, step.for_rounds.into());
             }
             self.pass(step.pause_rounds.into())?;
+        }
+        let directed_rounds = self.director.end_ns().saturating_sub(self.record.now_ns).div_ceil(ROUND_MS * 1_000_000);
+        if directed_rounds > 0 {
+            (self.phase, self.quota) = (Phase::Faults, None);
+            self.pass(directed_rounds)?;
         }
         self.renew_quota();
         self.pass(AIM_ROUNDS)
@@ -75,14 +84,48 @@ impl World<'_> {
         Ok(any)
     }
 
-    pub fn strike(&mut self, fault: Fault, id: u8, rounds: u64) {
+    /// Cuts a node off from its peers, and not from the clients.
+    pub fn isolate(&mut self, id: u8, rounds: u64) {
+        self.announce(Fault::Partition, id, rounds);
+        self.add_rule(Rule {
+            scope: Scope::Across(1 << id),
+            effect: Effect::Lose,
+            ppm: MILLION,
+            until: self.round + 1 + rounds,
+        });
+    }
+
+    pub fn add_rule(&mut self, rule: Rule) {
+        self.record.tell(format_args!("{rule}"));
+        self.network.rules.push(rule);
+    }
+
+    fn announce(&mut self, fault: Fault, id: u8, rounds: u64) {
+        let lasting_rounds = match fault {
+            Fault::Kill | Fault::PowerLoss | Fault::Stop | Fault::Wipe => rounds / 2,
+            Fault::Interruption | Fault::Transfer | Fault::Members | Fault::Upgrade | Fault::CutSnapshot => 0,
+            _ => rounds,
+        };
+        let (name, for_us) = (fault.name(), lasting_rounds * ROUND_MS * 1_000);
+        let text = || match lasting_rounds {
+            0 => format!("{name} at n{id}"),
+            _ if rounds >= u16::MAX.into() => format!("{name} at n{id}, until the faults end"),
+            _ => format!("{name} at n{id}, for {}", Us(for_us)),
+        };
+        let until_ns = Some(self.record.now_ns + for_us * 1_000);
+        let what = || What::fault(name, text(), [id], until_ns);
+        self.record.event_as(format_args!("fault: {name} at n{id}, for {rounds} rounds"), None, what);
+        self.record.count_fault(name, 1);
+    }
+
+    /// Returns whether it has struck. A fault that would destroy the data of a quorum is held back.
+    pub fn strike(&mut self, fault: Fault, id: u8, rounds: u64) -> bool {
         if matches!(fault, Fault::Wipe | Fault::CutSnapshot)
             && !self.voter_sets.iter().all(|voters| self.has_quorum(voters, Some(id)))
         {
-            return;
+            return false;
         }
-        self.record.event(format_args!("fault: {} at n{id}, for {rounds} rounds", fault.name()));
-        self.record.count_fault(fault.name(), 1);
+        self.announce(fault, id, rounds);
         let until = self.round + 1 + rounds;
         let other = self.any_id();
         let machine = &mut self.machines[usize::from(id) - 1];
@@ -107,8 +150,7 @@ impl World<'_> {
                     Fault::SlowLink => Rule::slow_link(id, until, dice),
                     _ => Rule::partition(id, other, until, dice),
                 };
-                self.record.tell(format_args!("{rule:?}"));
-                self.network.rules.push(rule);
+                self.add_rule(rule);
             }
             Fault::Interruption => self.interrupt_clients(),
             // Only a leader accepts it.
@@ -134,6 +176,7 @@ impl World<'_> {
                 }
             }
         }
+        true
     }
 
     /// Whether most of these voters have their data, also after the loss of another node.
@@ -200,7 +243,7 @@ impl World<'_> {
     fn wipe(&mut self, id: u8) {
         // The empty prefix is that of all files.
         let prefix = choose(&mut self.dice, &[disk::parent(LOG), STORE, ""]);
-        self.record.tell(format_args!("n{id} loses the files {prefix}*"));
+        self.record.show(Some(id), || What::Disk { text: format!("the files {prefix}* are lost") });
         let disk = self.disk_to_damage(id);
         for (path, _) in disk.files().iter().filter(|(path, _)| path.starts_with(prefix)) {
             disk.remove(path).and_then(|()| disk.sync_dir(disk::parent(path))).expect("a file can be removed");

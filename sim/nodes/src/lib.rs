@@ -9,6 +9,7 @@
 
 mod backup;
 mod client;
+mod direction;
 mod endings;
 mod faults;
 mod injection;
@@ -25,6 +26,7 @@ use checkers::Violation;
 use engine::probe::{self, Probe};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::{Action, Directions, Director};
 use sim_core::machine::Invalid;
 use sim_core::record::Record;
 use sim_core::report::{Counts, Report};
@@ -52,6 +54,7 @@ impl sim_harness::FromBytes for Nodes {
 impl System for Nodes {
     const NAME: &'static str = "nodes";
     const CAN_BRANCH: bool = true;
+    const ACTIONS: &'static [Action] = direction::ACTIONS;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -59,7 +62,27 @@ impl System for Nodes {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        Scenario::draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, Scenario::draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        let all = scenario.steps();
+        let without = |(place, (episode, step)): (usize, &(usize, faults::Step))| {
+            let others = [&all[..place], &all[place + 1..]].concat();
+            (
+                format!("episode {}: {}, for {} rounds", episode + 1, step.fault.name(), step.for_rounds),
+                scenario.with_steps(others),
+            )
+        };
+        all.iter().enumerate().map(without).collect()
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        probe.file.starts_with("engine/") && !["postgres", "btree", "lsm"].iter().any(|part| probe.file.contains(part))
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -130,9 +153,9 @@ fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
     let start_us = thread_cpu_us();
     sim_harness::knobs::apply(&scenario.knobs);
     let mut record = Record::new(purpose, scenario.fork);
-    let mut checks = Vec::new();
+    let (mut checks, director) = (Vec::new(), Director::new(&scenario.directions));
     let result = isolation::catch(|| {
-        let mut world = World::new(scenario, &mut record);
+        let mut world = World::new(scenario, &mut record, &director);
         let result = world.run();
         checks = vec![("raft", world.monitor.comparisons()), (model::CHECKER, world.model.comparisons)];
         result
@@ -146,6 +169,7 @@ fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
     };
     record.sum_up(Report {
         outcome,
+        account: director.account(),
         checks: checks.into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
         probes: probe::counts().into_iter().map(|(name, hits)| (name.to_string(), hits)).collect(),
         cpu_us: thread_cpu_us() - start_us,

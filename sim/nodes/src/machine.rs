@@ -24,6 +24,7 @@ use sim_hardware::disk::{DiskOptions, SimDisk};
 use sim_hardware::draw::{Dice, Draw as _, below, chance};
 use sim_harness::checks::{locks, monitor};
 use sim_harness::encryption;
+use sim_harness::standing::Standing;
 
 /// The cheapest store that survives a crash.
 pub const STORAGE: StorageOptions =
@@ -61,6 +62,10 @@ pub struct Machine {
     pub is_damaged: bool,
     /// Whether a plan has left it out since the last recovery.
     pub was_removed: bool,
+    /// How often it has started.
+    pub lives: u32,
+    /// What the story has last told of its node.
+    pub shown: Standing,
 }
 
 /// The rounds in which the faults of a machine end.

@@ -1,6 +1,7 @@
 //! A network on which a packet takes one round, unless a rule of a fault says otherwise.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use engine::node::Signal;
@@ -8,6 +9,7 @@ use engine::node::protocol::{Message, Reply, Request};
 use engine::raft;
 
 use super::choose;
+use super::machine::ROUND_MS;
 use sim_hardware::draw::{Dice, MILLION, below, chance};
 
 /// The address of all clients. That of a node is its id.
@@ -148,6 +150,37 @@ impl Rule {
             [Elections, Appends, Acknowledgements, Reads, Commands, Commands, Commands, Snapshots, Reports, Clients];
         let scope = if chance(dice, 300_000) { Scope::Across(1 << node) } else { Scope::About(choose(dice, &topics)) };
         Self { scope, effect, ppm: choose(dice, &[300_000, 700_000, MILLION]), until }
+    }
+}
+
+/// Like `40 % of the packets about commands arrive twice`.
+impl fmt::Display for Rule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.ppm {
+            MILLION => f.write_str("all packets"),
+            ppm => write!(f, "{} % of the packets", ppm / 10_000),
+        }?;
+        let name = |topic: Topic| format!("{topic:?}").to_lowercase();
+        match self.scope {
+            Scope::Across(nodes) => {
+                let inside: Vec<String> =
+                    (1..8).filter(|id| (nodes >> id) & 1 == 1).map(|id| format!("n{id}")).collect();
+                write!(f, " between {} and the other nodes", inside.join(", "))
+            }
+            Scope::From(node) => write!(f, " from n{node} to its peers"),
+            Scope::To(node) => write!(f, " to n{node} from its peers"),
+            Scope::Between(one, other) => write!(f, " between n{one} and n{other}"),
+            Scope::About(topic) => write!(f, " about {}", name(topic)),
+            Scope::AboutTo(topic, node) => write!(f, " to n{node} about {}", name(topic)),
+            Scope::All => Ok(()),
+        }?;
+        match self.effect {
+            Effect::Lose => f.write_str(" are lost"),
+            Effect::Hold => f.write_str(" wait until that ends"),
+            Effect::Delay => f.write_str(" are late, and out of order"),
+            Effect::Lag(rounds) => write!(f, " take {} ms longer", rounds * ROUND_MS),
+            Effect::Repeat => f.write_str(" arrive twice"),
+        }
     }
 }
 

@@ -5,6 +5,8 @@
 
 use engine::node::NEXT_VERSION;
 
+use sim_core::event::What;
+
 use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, TICK_ROUNDS};
 use super::world::{Phase, World, describe};
@@ -41,7 +43,8 @@ impl World<'_> {
 
     /// Ends all faults, except that late packets still arrive. Removed nodes return as observers.
     pub fn heal(&mut self) {
-        self.record.event(format_args!("the faults have ended"));
+        self.record.event_as(format_args!("the faults have ended"), None, || What::Peace);
+        self.director.pause();
         self.phase = Phase::Recovery;
         self.network.rules.clear();
         for client in &mut self.clients {
@@ -153,9 +156,12 @@ impl World<'_> {
     }
 
     fn explain(&self, obstacle: &Obstacle) -> Broken {
+        let voters = self.plan.voters.iter().map(|id| format!("n{id}")).collect::<Vec<_>>().join(", ");
         let (anomaly, text) = match obstacle {
-            Obstacle::Leader => ("no-leader", format!("no leader fits {:?}", self.plan)),
-            Obstacle::Members => ("unfinished-changes", format!("{:?} is not carried out", self.plan)),
+            Obstacle::Leader => ("no-leader", format!("no leader fits the plan, whose voters are {voters}")),
+            Obstacle::Members => {
+                ("unfinished-changes", format!("the plan with the voters {voters} is not carried out"))
+            }
             Obstacle::Behind(id) => ("behind", format!("n{id} has not caught up")),
             Obstacle::Request(client) => {
                 let waits: Vec<_> = self.nodes().filter_map(|node| Some((node.id(), node.wait_of(*client)?))).collect();

@@ -5,6 +5,7 @@ use std::num::NonZeroU8;
 use serde::{Deserialize, Serialize};
 use sim_core::Description;
 use sim_core::branch::Branch;
+use sim_core::directed::Directions;
 use sim_core::machine::Invalid;
 use sim_core::odds::Fork;
 use sim_harness::knobs;
@@ -34,6 +35,8 @@ pub struct Scenario {
     pub(super) episodes: Vec<Episode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) branch: Option<Branch>,
+    #[serde(default, skip_serializing_if = "Directions::is_empty")]
+    pub(super) directions: Directions,
     #[serde(skip)]
     pub(super) fork: Option<Fork>,
 }
@@ -91,10 +94,20 @@ impl Scenario {
             }
         }
         let stages_rows = knobs.get("node.commit_part").is_some_and(|bytes| *bytes < PADDING_BYTES);
-        let count = overrides.ops.map_or(EPISODES, |ops| ops.div_ceil(OPERATIONS_PER_EPISODE));
+        // The faults of a directed test come in the first episode.
+        let usual = if overrides.test.is_some() { 1 } else { EPISODES };
+        let count = overrides.ops.map_or(usual, |ops| ops.div_ceil(OPERATIONS_PER_EPISODE));
         let random = &mut source.stream("episodes", 0);
         let episodes = (0..count).map(|_| Episode::draw(overrides, stages_rows, random)).collect();
-        Self { seed: source.seed(), options, knobs, episodes, branch: None, fork: None }
+        Self {
+            seed: source.seed(),
+            options,
+            knobs,
+            episodes,
+            branch: None,
+            directions: Directions::default(),
+            fork: None,
+        }
     }
 
     pub(super) fn validate(&self) -> Result<(), Invalid> {
@@ -130,10 +143,12 @@ impl Scenario {
         let mut rows = vec![("nodes", nodes.to_string()), ("kept", kept), (Description::KNOBS, knobs.join(", "))];
         for Episode { actions, steps, .. } in &self.episodes {
             let faults: Vec<&str> = steps.iter().map(|step| step.fault.name()).collect();
-            rows.push(("episode", format!("{actions:?} under [{}]", faults.join(", "))));
+            let faults = if faults.is_empty() { "no faults".into() } else { faults.join(", ") };
+            let actions: Vec<&str> = actions.iter().map(|action| action.name()).collect();
+            rows.push(("episode", format!("{}; under {faults}", actions.join(", "))));
         }
         rows.extend(self.branch.map(|branch| ("branch", branch.to_string())));
-        rows.into_iter().map(|(label, text)| (label.into(), text)).collect()
+        rows.into_iter().map(|(label, text)| (label.into(), text)).chain(self.directions.rows()).collect()
     }
 }
 

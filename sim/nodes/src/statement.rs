@@ -84,6 +84,22 @@ pub enum Write {
 }
 
 impl Action {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Write => "writes",
+            Self::Read => "reads",
+            Self::Transaction => "transactions",
+            Self::Past => "reads of the past",
+            Self::Sequence => "values of sequences",
+            Self::Vacuum => "VACUUM",
+            Self::Index => "indexes",
+            Self::Backup => "backups",
+            Self::TimedTransaction => "transactions with timeouts",
+            Self::Series => "many values of a sequence",
+            Self::RecentPast => "reads of a recent time",
+        }
+    }
+
     /// The more often an action is here, the more episodes have it.
     pub const WEIGHTED: &[Self] = &[
         Self::Read,

@@ -8,7 +8,10 @@ use engine::node::{self, Repair};
 use engine::raft::{Plan, Role};
 use engine::sql::ParsedStatements;
 use sim_core::branch::PendingBranch;
+use sim_core::directed::Director;
+use sim_core::event::What;
 use sim_core::record::Record;
+use sim_harness::standing::Standing;
 
 use super::backup::RunningBackup;
 use super::client::{self, Client, Context};
@@ -47,6 +50,7 @@ impl Phase {
 pub struct World<'a> {
     pub scenario: &'a Scenario,
     pub record: &'a mut Record,
+    pub director: &'a Director,
     pub dice: Dice,
     pub round: u64,
     pub phase: Phase,
@@ -71,7 +75,7 @@ pub struct World<'a> {
 
 impl<'a> World<'a> {
     /// Node 1 founds the cluster, and the others join it.
-    pub fn new(scenario: &'a Scenario, record: &'a mut Record) -> Self {
+    pub fn new(scenario: &'a Scenario, record: &'a mut Record, director: &'a Director) -> Self {
         let mut dice = Dice::of([scenario.seed, 0, 0, 0]);
         let ids = 1..=scenario.options.nodes;
         let machine = |id| {
@@ -80,12 +84,22 @@ impl<'a> World<'a> {
                 if id == 1 { node::format(&files(&disk)) } else { node::format_joining(&files(&disk), dice.draw()) };
             formatted.expect("a new disk can be formatted");
             disk.process_crash();
-            Machine { id, disk, process: None, until: FaultEnds::default(), is_damaged: id > 1, was_removed: false }
+            Machine {
+                id,
+                disk,
+                process: None,
+                until: FaultEnds::default(),
+                is_damaged: id > 1,
+                was_removed: false,
+                lives: 0,
+                shown: Standing::default(),
+            }
         };
         Self {
             machines: ids.clone().map(machine).collect(),
             scenario,
             record,
+            director,
             dice,
             round: 0,
             phase: Phase::Recovery,
@@ -165,6 +179,7 @@ impl<'a> World<'a> {
         for client in clients {
             client.act(&mut context);
         }
+        self.direct(None);
         let (round, nodes) = (self.round, self.scenario.options.nodes);
         for id in 1..=nodes {
             let machine = self.machine(id);
@@ -173,10 +188,12 @@ impl<'a> World<'a> {
             }
             if machine.process.is_none() && round >= machine.until.down {
                 self.start(id, nodes)?;
+                self.direct(Some(id));
             } else if round >= machine.until.paused {
                 self.continue_backups(id)?;
                 self.turn(id)?;
                 self.branch_if_due(id);
+                self.direct(Some(id));
             }
         }
         Ok(())
@@ -253,8 +270,9 @@ impl<'a> World<'a> {
     }
 
     pub fn start(&mut self, id: u8, known_nodes: u8) -> Result<(), Broken> {
-        self.record.event(format_args!("n{id} starts"));
         let machine = &mut self.machines[usize::from(id) - 1];
+        (machine.lives, machine.shown) = (machine.lives + 1, Standing::default());
+        self.record.event_as(format_args!("n{id} starts"), Some(id), || What::Starts { life: machine.lives });
         machine.disk.restart();
         let mut process = match Process::open(
             machine,
@@ -310,11 +328,17 @@ impl<'a> World<'a> {
         let node = &process.node;
         if standing(node) != before {
             self.record.digest.event(2, &[self.round, id.into(), node.raft().last_index()]);
-            self.record.tell(format_args!("{}", describe(node)));
+        }
+        if self.record.has_story() {
+            let earlier = std::mem::replace(&mut machine.shown, Standing::of(node));
+            machine.shown.events_since(earlier).for_each(|what| self.record.show(Some(id), || what));
         }
         tracing::trace!(round = self.round, "{} sends {:?}", describe(node), process.ready.messages);
         machine.is_damaged &= node.is_recovering() || node.raft().lacks_state();
         process.check(&machine.disk, &mut self.monitor, &mut self.model)?;
+        // A directed crash comes before the packets of its turn.
+        self.direct(Some(id));
+        let Some(process) = &mut self.machines[usize::from(id) - 1].process else { return Ok(()) };
         for packet in process.output() {
             self.network.send(packet);
         }
@@ -343,8 +367,14 @@ impl<'a> World<'a> {
 
     pub fn kill(&mut self, id: u8) {
         let machine = self.machine(id);
+        let why = match &machine.process {
+            _ if !machine.disk.is_running() => "the machine has lost its power",
+            Some(process) if process.is_stopping => "it shuts down",
+            _ => "its process has ended",
+        };
         machine.disk.process_crash();
         machine.process = None;
+        self.record.show(Some(id), || What::Stops { why: why.into() });
     }
 
     fn branch_if_due(&mut self, id: u8) {
@@ -367,15 +397,11 @@ fn standing(node: &Node) -> (Role, u64, bool, bool) {
 pub fn describe(node: &Node) -> String {
     let raft = node.raft();
     format!(
-        "n{} is {:?} in term {}, has the log {}..={} with {}, and has applied {}{}{}",
+        "n{} {}; its log begins at {}, with {}{}",
         node.id(),
-        raft.role(),
-        raft.term(),
+        Standing::of(node),
         raft.base_index(),
-        raft.last_index(),
         raft.members(),
-        node.machine().applied(),
-        if raft.is_recovering() { "; it recovers" } else { "" },
         if raft.wanted_snapshot().is_some() { "; it needs a snapshot" } else { "" },
     )
 }

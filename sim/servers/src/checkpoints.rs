@@ -15,7 +15,7 @@ pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken>
     Connection::open(world, machine).await?.query("UPDATE trials SET v = 'checkpoint' WHERE k = 0").await?;
     let are_gone = async || !logs(machine).iter().any(|log| old.contains(log));
     require(world.within(2 * u64::from(interval_ms).div_ceil(1_000) + PATIENCE_SECONDS, are_gone).await, || {
-        format!("m{} keeps one of the logs {old:?} despite a checkpoint interval of {interval_ms} ms", machine.number)
+        format!("n{} keeps one of the logs {old:?} despite a checkpoint interval of {interval_ms} ms", machine.number)
     })
 }
 

@@ -1,5 +1,6 @@
 //! The cluster of servers as the database of the [mixed workload](crate::mixed).
 
+use sim_core::event::What;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ impl Database for Rc<World> {
     fn connect(&self, client: u8, settings: Vec<(&'static str, String)>) -> Connecting<'_> {
         Box::pin(async move {
             let machine = self.any_member();
-            self.record.note(format!("c{client} connects to m{} with {settings:?}", machine.number));
+            let with = settings.iter().map(|(name, value)| format!(", {name}={value}")).collect::<Vec<_>>().concat();
+            self.record.note(format!("c{client} connects to n{}{with}", machine.number));
             Ok(Box::new(Connection::open_with(self, &machine, &settings).await?) as Box<dyn Client>)
         })
     }
@@ -68,8 +70,8 @@ impl Database for Rc<World> {
         self.has_collected.get()
     }
 
-    fn note(&self, text: String) {
-        self.record.note(text);
+    fn record(&self, what: What) {
+        self.record.event(None, what);
     }
 
     fn overlaps(&self) -> &Overlaps {
@@ -107,7 +109,7 @@ struct Restored<'w> {
 impl<'w> Restored<'w> {
     async fn open(world: &'w Rc<World>) -> Result<Self, BackupError> {
         let machine = world.any_member();
-        world.record.note(format!("a backup of m{} begins", machine.number));
+        world.record.note(format!("a backup of n{} begins", machine.number));
         let guest = backup::restore(world, &machine).await?;
         world.start_joining(&guest, Vec::new());
         if !world.within(5, async || guest.is_ready()).await {

@@ -3,6 +3,7 @@
 //! Only one node is damaged at a time. All members must have stored the same three or more voters then, and none may be
 //! about to leave. Damage to the log must be such that the node notices it: no protocol survives promises that are forgotten silently.
 
+use sim_core::event::What;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -130,7 +131,7 @@ pub(super) fn damage_sector(world: &World, machine: &Machine) {
     let rots = world.below(2) == 0 && (!hits_log || disk.is_sealed_at(path, permille));
     let done = if rots { disk.rot_at(path, permille) } else { disk.lose_sector_at(path, permille) };
     if let Some(done) = done {
-        world.record.note(format!("m{}: {}", machine.number, done.text));
+        world.record.event(Some(machine.number), What::Disk { text: done.text });
         machine.health.worsen(if hits_log { Integrity::Recovering } else { Integrity::DamagedStore });
     }
 }
@@ -156,7 +157,7 @@ pub(super) fn replace_damaged_store(world: &World, machine: &Machine) {
 }
 
 fn empty_directory(world: &World, machine: &Machine, directory: &str) {
-    world.record.note(format!("m{} loses the files in {directory}", machine.number));
+    world.record.event(Some(machine.number), What::Disk { text: format!("the files in {directory} are lost") });
     let disk = &machine.disk;
     disk.restart();
     for (path, _) in disk.files().iter().filter(|(path, _)| path.starts_with(directory)) {

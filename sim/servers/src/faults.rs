@@ -1,5 +1,10 @@
 //! What happens to a cluster of servers while its clients work.
 
+use super::record::now_ns;
+use sim_core::directed::Target;
+use sim_core::event::What;
+use sim_core::file::Us;
+use sim_harness::standing::Standing;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
@@ -19,7 +24,7 @@ use super::network::{elapsed, ip_of};
 use super::scenario::MAX_MACHINES;
 use super::triggers::Trigger;
 use crate::mixed::Cause;
-use sim_hardware::draw::{Draw, below, chance};
+use sim_hardware::draw::{Draw, MILLION, below, chance};
 use sim_harness::{Overrides, Source};
 
 /// If no probe has triggered a fault by then, it hits its own target.
@@ -254,6 +259,10 @@ impl Step {
         Self { after_ms: 0, fault, target: 0, for_ms, trigger: Trigger::Probe }
     }
 
+    pub(super) fn placed(fault: Fault, for_ms: u16) -> Self {
+        Self { after_ms: 0, fault, target: 1, for_ms, trigger: Trigger::Placed }
+    }
+
     /// Begins the fault, and ends it after its time.
     pub(super) async fn happen(self, world: Rc<World>) {
         world.is_disturbed.set(true);
@@ -268,9 +277,11 @@ impl Step {
         drop(ended.send(machine));
     }
 
-    pub(super) async fn strike(self, world: &Rc<World>, machine: &Rc<Machine>) {
-        if self.is_possible(world, machine).await {
-            world.record.note(format!("fault: {} at m{}", self.fault.name(), machine.number));
+    /// Returns whether it has struck. A fault that the cluster might not survive is held back.
+    pub(super) async fn strike(self, world: &Rc<World>, machine: &Rc<Machine>) -> bool {
+        let is_possible = self.is_possible(world, machine).await;
+        if is_possible {
+            world.record.event(None, self.describe(machine));
             world.record.count_fault(self.fault.name());
             let _active = world.record.overlaps.begin(self.fault.class());
             world.active_faults.update(|count| count + 1);
@@ -278,8 +289,19 @@ impl Step {
             self.act(world, machine).await;
             world.active_faults.update(|count| count - 1);
         } else {
-            world.record.note(format!("held back: {} at m{}", self.fault.name(), machine.number));
+            world.record.note(format!("held back: {} at n{}", self.fault.name(), machine.number));
         }
+        is_possible
+    }
+
+    fn describe(self, machine: &Machine) -> What {
+        let (name, for_us) = (self.fault.name(), u64::from(self.for_ms) * 1_000);
+        let node = Some(machine.number).filter(|_| !matches!(self.fault, Fault::Stall | Fault::Reset | Fault::Join));
+        let for_us = Some(for_us)
+            .filter(|_| !matches!(self.fault, Fault::Reset | Fault::Transfer | Fault::Join | Fault::Remove));
+        let at = node.map_or(String::new(), |node| format!(" at n{node}"));
+        let lasting = for_us.map_or(String::new(), |us| format!(", for {}", Us(us)));
+        What::fault(name, format!("{name}{at}{lasting}"), node, for_us.map(|us| now_ns() + us * 1_000))
     }
 
     /// Returns the machine of the event, if there was one.
@@ -289,11 +311,11 @@ impl Step {
         previous: Option<oneshot::Receiver<Rc<Machine>>>,
     ) -> Option<Rc<Machine>> {
         match self.trigger {
-            Trigger::Time => None,
+            Trigger::Time | Trigger::Placed => None,
             Trigger::Probe => {
                 let (machine, probe) =
                     world.runtime.timeout(PROBE_PATIENCE, world.triggers.next_probe()).await?.ok()?;
-                world.record.note(format!("on m{}, {probe}", machine.number));
+                world.record.note(format!("on n{}, {probe}", machine.number));
                 Some(machine)
             }
             Trigger::Chain => {
@@ -331,7 +353,9 @@ impl Step {
                 machine.resume();
             }
             Fault::Partition | Fault::Deafness => {
-                let is_inside = |other: &Rc<Machine>| other.number == machine.number || world.below(4) == 0;
+                let is_inside = |other: &Rc<Machine>| {
+                    other.number == machine.number || self.trigger != Trigger::Placed && world.below(4) == 0
+                };
                 let (inside, outside): (Vec<_>, Vec<_>) = world.members().into_iter().partition(is_inside);
                 cut(world, &inside, &outside, self.fault == Fault::Partition);
                 sleep(duration).await;
@@ -344,13 +368,18 @@ impl Step {
             }
             Fault::Reset => world.network.reset(500_000),
             Fault::Transfer => {
-                let to = machine.id.get().filter(|_| self.target > 0);
+                // A test that names the leader asks it to hand over to any other node.
+                let leads = || {
+                    self.trigger == Trigger::Placed
+                        && Standing::find(Target::Leader, [(0, machine.standing.get())].into_iter()).is_some()
+                };
+                let to = machine.id.get().filter(|_| self.target > 0 && !leads());
                 let begun = elapsed();
                 let result = world.remote(&world.any_member()).transfer(to).await;
                 if result.is_ok() && to.is_some() {
                     world.check_has_led(machine, begun);
                 }
-                world.record.note(format!("the transfer to {to:?}: {}", said(result)));
+                world.record.note(format!("the transfer of the lead: {}", said(result)));
             }
             Fault::Join => world.start(&world.add_machine(false)),
             Fault::Remove => {
@@ -371,13 +400,16 @@ impl Step {
             Fault::DiskErrors => {
                 // The engine tries a read eight times before it takes the data for lost. At this rate, that never happens.
                 let rates = [(30_000, 0, 0), (0, 30_000, 0), (0, 0, 200_000), (5_000, 5_000, 30_000)];
-                let (read_ppm, write_ppm, sync_ppm) = rates[world.below(rates.len())];
+                let (read_ppm, write_ppm, sync_ppm) = match self.trigger {
+                    Trigger::Placed => (0, MILLION, MILLION),
+                    _ => rates[world.below(rates.len())],
+                };
                 machine.disk.set_more_errors(read_ppm, write_ppm, sync_ppm);
                 sleep(duration).await;
                 machine.disk.set_more_errors(0, 0, 0);
             }
             Fault::FullDisk => {
-                let free = scaled(&mut world.new_dice(), 4 << 20);
+                let free = if self.trigger == Trigger::Placed { 0 } else { scaled(&mut world.new_dice(), 4 << 20) };
                 machine.was_full.set(true);
                 machine.disk.set_capacity(Some(machine.disk.used() + free));
                 sleep(duration).await;
@@ -401,6 +433,7 @@ impl Step {
     async fn restart(self, world: &Rc<World>, machine: &Rc<Machine>) {
         match self.fault {
             Fault::Stop => machine.ask_to_end(),
+            Fault::PowerLoss if self.trigger == Trigger::Placed => world.cut_power(machine),
             Fault::PowerLoss => {
                 // What follows an event, such as a recovery or a checkpoint, has more operations than a commit.
                 let operations = if self.trigger == Trigger::Time { 8 } else { 8 << world.below(5) };
@@ -432,7 +465,7 @@ impl World {
     fn check_has_led(&self, machine: &Machine, since: Duration) {
         self.record.compared("members", 1);
         if machine.led_at.get().is_none_or(|led_at| led_at + STALE_LEADER < since) {
-            let message = format!("the transfer to m{} was reported as done, but that has not led", machine.number);
+            let message = format!("the transfer to n{} was reported as done, but that has not led", machine.number);
             self.record.fail(self.violation(Verdict::Safety, "members", "false-transfer", message));
         }
     }
@@ -474,7 +507,7 @@ impl fmt::Display for Step {
             _ if trigger == Trigger::Probe => f.write_str(" where a probe is passed")?,
             _ if trigger == Trigger::Chain => f.write_str(" where the fault before ends")?,
             (_, 0) => f.write_str(" at the leader")?,
-            _ => write!(f, " at member {target}")?,
+            _ => write!(f, " at some member")?,
         }
         match fault {
             Fault::Reset | Fault::Transfer | Fault::Join | Fault::Remove => Ok(()),

@@ -95,5 +95,5 @@ async fn require_rows(world: &World, machine: &Machine, expected: usize) -> Resu
     };
     world.within(30, answers).await;
     let (found, expected) = (found?.concat(), expected.to_string());
-    require(found == expected, || format!("m{} has {found} rows instead of {expected}", machine.number))
+    require(found == expected, || format!("n{} has {found} rows instead of {expected}", machine.number))
 }

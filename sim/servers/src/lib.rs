@@ -17,6 +17,7 @@ mod checkpoints;
 mod clients;
 mod damage;
 mod departure;
+mod direction;
 mod disk_clock;
 mod environment;
 mod faults;
@@ -51,6 +52,7 @@ pub mod twins;
 use engine::probe::Probe;
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::{Action, Directions};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
@@ -79,6 +81,7 @@ impl sim_harness::FromBytes for Servers {
 impl System for Servers {
     const NAME: &'static str = "servers";
     const CAN_BRANCH: bool = true;
+    const ACTIONS: &'static [Action] = Action::ALL;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -86,7 +89,19 @@ impl System for Servers {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        scenario.without_each_fault()
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        probe.file.starts_with("engine/") || probe.file.starts_with("server/")
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {

@@ -67,7 +67,7 @@ pub(super) async fn failed_join(world: &Rc<World>, member: &Machine) -> Result<(
     world.start(&joiner);
     world.within(45, async || !joiner.is_running()).await;
     let id = joiner.join.died_as.get().ok_or_else(|| Broken(format!("a join does not reach the step {step:?}")))?;
-    world.record.note(format!("m{} has died for good as node {id}, at the step {step:?}", joiner.number));
+    world.record.note(format!("n{} has died for good as node {id}, at the step {step:?}", joiner.number));
     joiner.discard();
     write(world, member, "after a failed join").await?;
     let is_removed = async || world.remote(member).remove(id).await.is_ok();
@@ -139,7 +139,7 @@ pub(super) async fn empty_founder(world: &Rc<World>, machine: &Rc<Machine>) -> R
             world.start_joining(machine, Vec::new());
         }
         let has_ended = world.within(10, async || !machine.is_running()).await;
-        require(has_ended, || format!("m{} serves a second cluster at the address of a member", machine.number))?;
+        require(has_ended, || format!("n{} serves a second cluster at the address of a member", machine.number))?;
     }
     assert!(machine.disk.restore_image(), "the image was saved");
     machine.id.set(id);

@@ -20,8 +20,8 @@ use server::{ReplicaState, Settings, SharedSettings, Status};
 use tokio::sync::oneshot;
 
 use super::Scenario;
-use super::branch::BranchState;
 use super::damage::Health;
+use super::direction::Orders;
 use super::disk_clock::DiskClock;
 use super::hold::Hold;
 use super::jobs::Jobs;
@@ -37,10 +37,13 @@ use super::trials::Trial;
 use super::triggers::Triggers;
 use crate::mixed::Causes;
 use crate::twins::costs::Costs;
+use sim_core::branch::PendingBranch;
+use sim_core::event::What;
 use sim_core::verdict::{Finding, Verdict};
 use sim_hardware::disk::SimDisk;
 use sim_hardware::draw::{Dice, Draw as _, below};
 use sim_harness::encryption;
+use sim_harness::standing::Standing;
 
 /// The number of the machine of the clients and of the operator. No fault hits it.
 pub const OUTSIDE: u8 = 250;
@@ -64,7 +67,8 @@ pub struct World {
     pub(super) has_collected: Cell<bool>,
     pub(super) triggers: Triggers,
     pub(super) overdue: RefCell<Vec<Overdue>>,
-    pub(super) branch: BranchState,
+    pub(super) branch: PendingBranch,
+    pub(super) orders: Orders,
     /// `None` after [`World::end_monitoring`].
     pub(super) monitor: RefCell<Option<Monitor>>,
     /// Starts the servers that their disks have stopped.
@@ -74,7 +78,7 @@ pub struct World {
 }
 
 pub struct Machine {
-    /// From 1. It is not the id of its node.
+    /// From 1. Stories call it `n1`. It is not the id of its node.
     pub number: u8,
     pub disk: SimDisk,
     pub(super) disk_clock: DiskClock,
@@ -102,6 +106,10 @@ pub struct Machine {
     /// Its last turn as the leader.
     pub(super) led_at: Cell<Option<Duration>>,
     pub(super) inspection: RefCell<Inspection>,
+    /// After the last turn of its present process.
+    pub(super) standing: Cell<Standing>,
+    lives: Cell<u32>,
+    record: Rc<Record>,
     /// Those of its latest process.
     pub(super) settings: RefCell<Option<SharedSettings>>,
     /// For keys and nonces.
@@ -209,16 +217,20 @@ impl Machine {
     }
 
     fn end(&self, state: State) {
+        let why = if self.disk.is_running() { "its process has ended" } else { "the machine has lost its power" };
+        self.record.show(Some(self.number), [What::Stops { why: why.into() }]);
         self.state.replace(state);
         self.disk.process_crash();
         Handle::current().kill(self.node.id());
     }
 
     pub fn pause(&self) {
+        self.record.show(Some(self.number), [What::Pauses]);
         Handle::current().pause(self.node.id());
     }
 
     pub fn resume(&self) {
+        self.record.show(Some(self.number), [What::Resumes]);
         Handle::current().resume(self.node.id());
     }
 }
@@ -237,7 +249,8 @@ impl World {
             has_collected: Cell::new(false),
             triggers: Triggers::new(scenario.seed),
             overdue: RefCell::default(),
-            branch: BranchState::new(&scenario),
+            branch: PendingBranch::new(scenario.branch, scenario.seed),
+            orders: Orders::default(),
             monitor: RefCell::new(Some(Monitor::new(usize::from(u8::MAX) + 1))),
             supervisor: OnceCell::new(),
             machines: RefCell::default(),
@@ -266,7 +279,16 @@ impl World {
     /// A violation that is found now.
     pub fn violation(&self, kind: fn(Finding) -> Verdict, checker: &str, anomaly: &str, message: String) -> Verdict {
         self.record.note(format!("found: {message}"));
-        kind(self.record.finding(checker, anomaly, message))
+        let verdict = kind(self.record.finding(checker, anomaly, message));
+        let Verdict::Liveness(finding) = verdict else { return verdict };
+        let describe = |machine: &Rc<Machine>| match &*machine.state.borrow() {
+            State::Running { is_ready: true, .. } => format!("n{} {}", machine.number, machine.standing.get()),
+            State::Running { .. } => {
+                format!("n{} takes no clients yet, and {}", machine.number, machine.standing.get())
+            }
+            _ => format!("n{} is down", machine.number),
+        };
+        Verdict::Liveness(Finding { evidence: self.members().iter().map(describe).collect(), ..finding })
     }
 
     /// All machines so far, also guests and those that were removed.
@@ -284,6 +306,7 @@ impl World {
     /// Kills all servers, and counts what their hardware has done.
     pub fn end(&self) {
         self.end_monitoring();
+        self.record.close_story();
         if let Some(supervisor) = self.supervisor.get() {
             Handle::current().kill(supervisor.id());
         }
@@ -323,6 +346,9 @@ impl World {
             power_losses: Cell::new(0),
             led_at: Cell::new(None),
             inspection: RefCell::default(),
+            standing: Cell::default(),
+            lives: Cell::new(0),
+            record: Rc::clone(&self.record),
             settings: RefCell::default(),
             entropy: Dice::of([self.scenario.seed, 4, number.into(), 0]).into(),
         });
@@ -344,7 +370,9 @@ impl World {
         if !matches!(*machine.state.borrow(), State::Down) {
             return;
         }
-        self.record.note(format!("m{} starts at {}", machine.number, machine.peer_address()));
+        machine.lives.update(|lives| lives + 1);
+        machine.standing.take();
+        self.record.event(Some(machine.number), What::Starts { life: machine.lives.get() });
         let (end, ended) = oneshot::channel();
         machine.state.replace(State::Running { end: Some(end), is_ready: false });
         machine.disk.restart();
@@ -379,7 +407,7 @@ impl World {
     /// For a task of the machine. Never returns if the power has failed in a call of the disk, whose error need not end the node.
     pub async fn halt_without_power(&self, machine: &Machine) {
         if !machine.disk.is_running() {
-            self.record.note(format!("m{} has lost its power", machine.number));
+            self.record.note(format!("n{} has lost its power", machine.number));
             self.cut_power(machine);
             std::future::pending::<()>().await;
         }
@@ -391,7 +419,7 @@ impl World {
             [ReplicaState::Disputed, ReplicaState::Outvoted].iter().any(|state| path.ends_with(state.name()))
         };
         if !machine.is_odd.get() && machine.disk.files().iter().any(|(path, _)| is_alarm(path)) {
-            let message = format!("m{} has found that its data differ from those of its peers", machine.number);
+            let message = format!("n{} has found that its data differ from those of its peers", machine.number);
             self.record.fail(self.violation(Verdict::Safety, "members", "differs", message));
         }
     }
@@ -451,7 +479,7 @@ impl World {
     }
 
     fn note_ready(&self, machine: &Machine, id: u8) {
-        self.record.note(format!("m{} is ready as node {id}", machine.number));
+        self.record.note(format!("n{} is ready, with the id {id}", machine.number));
         if let State::Running { is_ready, .. } = &mut *machine.state.borrow_mut() {
             *is_ready = true;
         }
@@ -461,7 +489,7 @@ impl World {
             machines.iter().filter(|other| !other.is_guest && !other.is_odd.get() && other.id.get() == Some(id));
         self.record.compared("members", 1);
         if let (Some(first), Some(second)) = (holders.next(), holders.next()) {
-            let message = format!("m{} and m{} are both node {id}", first.number, second.number);
+            let message = format!("n{} and n{} are both node {id}", first.number, second.number);
             self.record.fail(self.violation(Verdict::Safety, "members", "shared-id", message));
         }
     }
@@ -470,19 +498,19 @@ impl World {
         let number = machine.number;
         let state = match result {
             Ok(Ending::Removed) => {
-                self.record.note(format!("m{number} ends, because it was removed"));
+                self.record.note(format!("n{number} ends, because it was removed"));
                 State::Removed
             }
             Ok(_) => {
-                self.record.note(format!("m{number} has ended"));
+                self.record.note(format!("n{number} has ended"));
                 State::Down
             }
             Err(server::Error::Panicked) if machine.resources.0.read().doom == Doom::Struck => {
-                self.record.note(format!("m{number} ends, because a task has died"));
+                self.record.note(format!("n{number} ends, because a task has died"));
                 State::Down
             }
             Err(error) => {
-                self.record.note(format!("m{number} fails: {error}"));
+                self.record.note(format!("n{number} fails: {error}"));
                 if machine.is_guest {
                     return machine.end(State::Refused(error));
                 }
@@ -496,7 +524,7 @@ impl World {
                 if machine.disk_explains(&error, earlier_errors) {
                     self.restart_soon(machine);
                 } else if machine.disk.is_running() && !is_contradicted && !has_given_up {
-                    let message = format!("the server on m{number} has ended without a reason: {error}");
+                    let message = format!("the server on n{number} has ended without a reason: {error}");
                     self.record.fail(self.violation(Verdict::Safety, "members", "ended", message));
                 }
                 State::Down

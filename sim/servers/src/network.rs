@@ -42,6 +42,11 @@ pub fn ip_of(machine: u8) -> IpAddr {
     Ipv4Addr::new(10, 0, 0, machine).into()
 }
 
+fn number_of(ip: IpAddr) -> u8 {
+    let IpAddr::V4(ip) = ip else { unreachable!("all addresses come from `ip_of`") };
+    ip.octets()[3]
+}
+
 /// It is shared by tasks that must be `Send`, although they all run on one thread.
 #[derive(Clone)]
 pub struct Network(Arc<Latch<State>>);
@@ -246,7 +251,12 @@ impl Runtime for Madsim {
     }
 
     fn spawn(&self, task: Task<'static>) {
-        madsim::task::spawn(self.resources.clone().run(task));
+        let (mut task, ip) = (Box::pin(self.resources.clone().run(task)), self.ip);
+        madsim::task::spawn(std::future::poll_fn(move |context| {
+            let poll = task.as_mut().poll(context);
+            super::direction::note_work(number_of(ip));
+            poll
+        }));
     }
 
     fn memory(&self) -> Option<usize> {

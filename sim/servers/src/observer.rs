@@ -1,5 +1,6 @@
 //! Follows the turns of one server process: calls the checkers, triggers faults, and lets the time of the disk pass.
 
+use sim_harness::standing::Standing;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -63,7 +64,7 @@ impl ProcessObserver {
         // Its copies of the logs may be incomplete now.
         self.world.end_monitoring();
         let record = &self.world.record;
-        record.note(format!("found on m{}: {message}", self.machine.number));
+        record.note(format!("found on n{}: {message}", self.machine.number));
         record.fail(Verdict::Safety(Finding { evidence, ..record.finding(checker, &anomaly, message) }));
     }
 
@@ -71,7 +72,7 @@ impl ProcessObserver {
     fn check_readiness(&mut self, node: &Node) {
         self.is_empty_learner &= node.machine().applied() == 0;
         if self.is_empty_learner && !node.is_recovering() {
-            let message = format!("m{} offers its vote before it has any data", self.machine.number);
+            let message = format!("n{} offers its vote before it has any data", self.machine.number);
             self.world.record.fail(self.world.violation(Verdict::Safety, "members", "early-vote", message));
         }
     }
@@ -87,11 +88,11 @@ impl ProcessObserver {
         };
         world.record.compared("durability", 1);
         if machine.health.has_cut_log.take() && !matches!(repair, Repair::LogLost(_)) {
-            let message = format!("m{} has not noticed that its log was cut after a clean shutdown", machine.number);
+            let message = format!("n{} has not noticed that its log was cut after a clean shutdown", machine.number);
             world.record.fail(world.violation(Verdict::Safety, "durability", "unnoticed-loss", message));
         }
         if has_lost && machine.health.is_intact() && !machine.is_odd.get() {
-            let message = format!("m{} has lost data that no fault has damaged: {repair:?}", machine.number);
+            let message = format!("n{} has lost data that no fault has damaged: {repair:?}", machine.number);
             world.record.fail(world.violation(Verdict::Safety, "durability", "corruption", message));
         }
     }
@@ -125,12 +126,16 @@ impl Observer for ProcessObserver {
     }
 
     fn after_sync(&mut self, node: &Node, ready: &Ready) {
+        let standing = Standing::of(node);
+        self.world
+            .record
+            .show(Some(self.machine.number), standing.events_since(self.machine.standing.replace(standing)));
         self.report(|monitor| monitor::after_sync(monitor, node, ready, &self.machine.disk));
         if self.lock_steps != node.lock_steps() {
             self.lock_steps = node.lock_steps();
             self.judge(locks::check(node));
         }
-        tracing::trace!(at = ?elapsed(), "m{} ends a turn: {}", self.machine.number, describe(node));
+        tracing::trace!(at = ?elapsed(), "n{} ends a turn: {}", self.machine.number, describe(node));
         if !self.world.has_collected.get() {
             self.world.has_collected.set(node.machine().store().watermark() > 0);
         }

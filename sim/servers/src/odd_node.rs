@@ -26,7 +26,7 @@ const CLOCK_PAUSE: Duration = Duration::from_secs(2);
 pub(super) async fn write(world: &World, machine: &Machine, value: &str) -> Result<(), Broken> {
     let update = format!("UPDATE trials SET v = '{value}' WHERE k = 0");
     let is_written = async || query(world, machine, &update).await.is_ok();
-    require(world.within(30, is_written).await, || format!("m{} takes no write", machine.number))
+    require(world.within(30, is_written).await, || format!("n{} takes no write", machine.number))
 }
 
 async fn query(world: &World, machine: &Machine, sql: &str) -> Result<String, Failure> {
@@ -47,7 +47,7 @@ async fn require_first_answer(world: &Rc<World>, machine: &Rc<Machine>, expected
     };
     world.within(45, answers).await;
     require(answer.as_deref() == Some(expected), || {
-        format!("m{} reads {answer:?} instead of {expected}", machine.number)
+        format!("n{} reads {answer:?} instead of {expected}", machine.number)
     })
 }
 
@@ -98,7 +98,7 @@ pub(super) async fn divergence(world: &Rc<World>, odd: &Rc<Machine>) -> Result<(
     world.start(odd);
     if world.below(2) == 0 && world.within(5, async || read(world, odd).await.is_some()).await {
         let result = world.remote(odd).transfer(odd.id.get()).await;
-        world.record.note(format!("the transfer to the odd node: {result:?}"));
+        world.record.note(format!("the transfer to the odd node: {}", if result.is_ok() { "done" } else { "refused" }));
     }
     let is_noticed = async || {
         let is_outvoted = |status: server::Status| {
@@ -109,7 +109,7 @@ pub(super) async fn divergence(world: &Rc<World>, odd: &Rc<Machine>) -> Result<(
         // A snapshot may have replaced the store.
         read(world, odd).await.map_or(is_outvoted, |value| value == "genuine")
     };
-    require(world.within(30, is_noticed).await, || format!("m{} serves or leads with a forged row", odd.number))?;
+    require(world.within(30, is_noticed).await, || format!("n{} serves or leads with a forged row", odd.number))?;
     odd.kill();
     require_first_answer(world, odd, "genuine").await?;
     odd.is_odd.set(false);
@@ -148,7 +148,7 @@ pub(super) async fn wrong_clock(world: &Rc<World>, odd: &Machine) -> Result<(), 
         require_past(world, before, "before", false).await?;
     }
     let error_ms = [-365 * DAY_MS, -600_000, 600_000, 365 * DAY_MS][world.below(4)];
-    world.record.note(format!("the clock of m{} is off by {error_ms} ms", odd.number));
+    world.record.note(format!("the clock of n{} is off by {error_ms} ms", odd.number));
     for (error_ms, value, may_refuse) in [(error_ms, "wrong", members.len() == 2), (0, "mended", false)] {
         world.network.set_clock(ip_of(odd.number), DAY_MS + error_ms);
         if world.below(2) == 0 {
@@ -169,7 +169,7 @@ async fn require_past(world: &World, as_of: AsOf, expected: &str, may_refuse: bo
         let is_right = answer.as_ref().is_ok_and(|value| value == expected)
             || may_refuse && fails_with(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE)
             || world.scenario.retention < 1_000 && fails_with(SqlState::SNAPSHOT_TOO_OLD);
-        require(is_right, || format!("as of {as_of}, m{} reads {answer:?} instead of {expected}", machine.number))?;
+        require(is_right, || format!("as of {as_of}, n{} reads {answer:?} instead of {expected}", machine.number))?;
     }
     Ok(())
 }

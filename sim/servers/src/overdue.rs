@@ -56,7 +56,7 @@ impl World {
         self.within(ANSWER_SECONDS, async || unanswered().is_none()).await;
         self.record.compared("recovery", requests.len() as u64);
         let Some(Overdue { request, peer, .. }) = unanswered() else { return Ok(()) };
-        let message = format!("after {ANSWER_SECONDS} s without faults, m{} has not answered {request}", peer.number);
+        let message = format!("after {ANSWER_SECONDS} s without faults, n{} has not answered {request}", peer.number);
         Err(self.violation(Verdict::Liveness, "recovery", "unanswered", message))
     }
 }

@@ -1,6 +1,8 @@
 //! What has happened in a run: its digest, its counts, its story, and the first violation.
 
-use std::cell::{RefCell, RefMut};
+use sim_core::directed::Director;
+use sim_core::event::What;
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::BTreeMap;
 
 use sim_core::odds::Fork;
@@ -20,7 +22,13 @@ pub struct Record {
     checks: RefCell<BTreeMap<&'static str, u64>>,
     violation: RefCell<Option<Verdict>>,
     has_violation: Notify,
+    is_closed: Cell<bool>,
     pub overlaps: Overlaps,
+    pub director: Director,
+}
+
+pub(super) fn now_ns() -> u64 {
+    elapsed().as_nanos() as u64
 }
 
 /// The generator of madsim takes no new seed, but skipping some numbers changes all later latencies and schedules.
@@ -31,26 +39,49 @@ pub(super) fn skip_random_numbers(dice: &mut Dice) {
 }
 
 impl Record {
-    pub fn new(purpose: Purpose, fork: Option<Fork>) -> Self {
+    pub fn new(purpose: Purpose, fork: Option<Fork>, director: Director) -> Self {
         Self {
+            director,
             events: RefCell::new(sim_core::record::Record::new(purpose, fork)),
             checks: RefCell::default(),
             violation: RefCell::default(),
             has_violation: Notify::new(),
+            is_closed: Cell::new(false),
             overlaps: Overlaps::default(),
         }
     }
 
-    /// Adds an event to the digest and to the story.
-    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
+    /// Adds a note to the digest and to the story.
     pub fn note(&self, text: String) {
-        let mut events = self.events.borrow_mut();
-        events.now_ns = elapsed().as_nanos() as u64;
-        events.event(format_args!("{text}"));
-        tracing::info!(at = ?elapsed(), "{text}");
+        self.event(None, What::Note { text });
+    }
+
+    /// Adds an event to both. The number of a machine is that of its lane.
+    pub fn event(&self, machine: Option<u8>, what: What) {
+        let (mut events, text) = (self.events.borrow_mut(), what.to_string());
+        events.now_ns = now_ns();
+        events.event_as(format_args!("{text}"), machine, || what);
+        tracing::info!(at = ?elapsed(), machine, "{text}");
         if let Some(dice) = events.fork_if_due() {
             skip_random_numbers(dice);
         }
+    }
+
+    /// Adds events to the story alone, with the probes that this machine has passed.
+    pub fn show(&self, machine: Option<u8>, whats: impl IntoIterator<Item = What>) {
+        let mut events = self.events.borrow_mut();
+        if events.has_story() && !self.is_closed.get() {
+            // The time of a finding is that of the last event in the digest, whatever the purpose of the run is.
+            let last_ns = std::mem::replace(&mut events.now_ns, now_ns());
+            events.show_probes(machine);
+            whats.into_iter().for_each(|what| events.show(machine, || what));
+            events.now_ns = last_ns;
+        }
+    }
+
+    /// The servers are killed when the run has its verdict, which is no part of its story.
+    pub fn close_story(&self) {
+        self.is_closed.set(true);
     }
 
     pub fn keeps_fault(&self) -> bool {
@@ -89,6 +120,7 @@ impl Record {
     pub fn sum_up(&self, system: &'static str, seed: u64, outcome: Verdict) -> Played<()> {
         self.events.borrow_mut().sum_up(Report {
             outcome,
+            account: self.director.account(),
             checks: self.checks.take().into_iter().map(|(checker, count)| (checker.into(), count)).collect(),
             probes: engine::probe::counts()
                 .into_iter()

@@ -24,7 +24,7 @@ pub(super) async fn needless_replacement(world: &Rc<World>, machine: &Rc<Machine
     world.within(3, async || joiner.is_ready() || !joiner.is_running()).await;
     let has_joined = joiner.is_ready();
     joiner.kill();
-    require(!has_joined && machine.is_running(), || format!("m{} was replaced while it ran", machine.number))?;
+    require(!has_joined && machine.is_running(), || format!("n{} was replaced while it ran", machine.number))?;
     write(world, machine, "not replaced").await
 }
 

@@ -83,7 +83,7 @@ impl World {
         self.within(REST_SECONDS, async || self.members().iter().all(is_over)).await;
         let mut by_position: BTreeMap<u64, (String, Listing)> = BTreeMap::new();
         for machine in self.members() {
-            let (name, data) = (format!("m{}", machine.number), self.result_of_inspection(&machine)?);
+            let (name, data) = (format!("n{}", machine.number), self.result_of_inspection(&machine)?);
             if machine.store.get().encrypted {
                 let fail =
                     |found| self.violation(Verdict::Safety, "encryption", "exposed", format!("on {name}, {found}"));
@@ -107,15 +107,15 @@ impl World {
         match machine.inspection.take() {
             Inspection::Done(data) => Ok(data),
             Inspection::Unreadable(error) => {
-                let message = format!("the store of m{number} is damaged without a fault: {error}");
+                let message = format!("the store of n{number} is damaged without a fault: {error}");
                 Err(self.violation(Verdict::Safety, "durability", "corruption", message))
             }
             Inspection::Busy(Gauge { name, value, bound }) => {
-                let message = format!("{name} of m{number} at rest: {value}, and at most {bound} in a healthy node");
+                let message = format!("{name} of n{number} at rest: {value}, and at most {bound} in a healthy node");
                 Err(self.violation(Verdict::Liveness, "gauges", name, message))
             }
             Inspection::NotWanted | Inspection::Wanted => {
-                let message = format!("m{number} does not run or lacks its data, though nothing fails");
+                let message = format!("n{number} does not run or lacks its data, though nothing fails");
                 Err(self.violation(Verdict::Liveness, "gauges", "no-turn", message))
             }
         }

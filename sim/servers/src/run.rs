@@ -11,13 +11,15 @@ use server::MemberState;
 use sim_core::{Played, Purpose, isolation};
 use tokio::sync::oneshot;
 
-use super::branch::allowing_crash;
+use super::direction;
 use super::machines::{Machine, OUTSIDE, World, spawn_on};
 use super::network::{elapsed, ip_of};
 use super::record::Record;
 use super::sql::Connection;
 use super::{Scenario, Trial, life_cycle};
 use crate::mixed::{AFTERMATH_NS, Cause, Failure, Mix, Then};
+use sim_core::directed::Director;
+use sim_core::event::What;
 use sim_core::host::{stacks, thread_cpu_us};
 use sim_core::verdict::{Finding, Verdict};
 
@@ -35,7 +37,8 @@ pub fn play<T: Send + 'static>(
     direct: impl AsyncFnOnce(&Rc<World>) -> Result<T, Verdict> + Send + 'static,
 ) -> (Played<()>, Option<T>) {
     isolation::on_new_thread(stacks::ANY_STATEMENT, || {
-        let (start_us, record) = (thread_cpu_us(), Rc::new(Record::new(purpose, scenario.fork)));
+        let (start_us, record) =
+            (thread_cpu_us(), Rc::new(Record::new(purpose, scenario.fork, Director::new(&scenario.directions))));
         let ended = isolation::catch(|| simulate(scenario, &record, direct))
             .unwrap_or_else(|panic| Err(Verdict::Panic(record.finding("engine", "panic", panic))));
         let (outcome, result) = ended.map_or_else(|verdict| (verdict, None), |result| (Verdict::Pass, Some(result)));
@@ -103,7 +106,7 @@ pub async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
     let calm = work.resized(world.scenario.calm_operations.min(world.scenario.operations));
     let then = if calm.operations.is_empty() { Then::Leave } else { Then::Stay };
     let clients = mix.run(&mut sessions, &work, world.scenario.duration(), then);
-    allowing_crash(world, futures_util::future::join(clients, disturb(world)).map(drop)).await;
+    direction::during(world, futures_util::future::join(clients, disturb(world)).map(drop)).await;
     if then == Then::Stay {
         end_faults(world).await?;
         sleep(Duration::from_nanos(AFTERMATH_NS)).await;
@@ -164,7 +167,7 @@ pub async fn disturb(world: &Rc<World>) {
 
 /// Heals the hardware, and waits for the cluster to recover. Soon afterwards, the faults so far explain no more errors.
 async fn end_faults(world: &Rc<World>) -> Result<(), Verdict> {
-    world.record.note("the faults have ended".into());
+    world.record.event(None, What::Peace);
     world.heal();
     settle(world).await?;
     world.causes.note_recovery(elapsed().as_nanos() as u64);
@@ -185,7 +188,7 @@ async fn recover<'w>(
         for machine in world.members() {
             let visit = async { client(Connection::open(world, &machine).await?).await };
             if let Err(failure) = visit.await {
-                last = format!("m{} still answers {failure}", machine.number);
+                last = format!("a new client of n{} still gets {failure}", machine.number);
                 return false;
             }
         }
@@ -216,7 +219,7 @@ pub async fn settle(world: &Rc<World>) -> Result<(), Verdict> {
 async fn find_obstacle(world: &World) -> Option<String> {
     let members = world.members();
     if let Some(machine) = members.iter().find(|machine| !machine.is_ready()) {
-        return Some(format!("m{} is not ready", machine.number));
+        return Some(format!("n{} is not ready", machine.number));
     }
     let ids: BTreeSet<u8> = members.iter().filter_map(|machine| machine.id.get()).collect();
     if let Some(id) = ids.intersection(&world.removed.borrow()).next() {
@@ -225,13 +228,19 @@ async fn find_obstacle(world: &World) -> Option<String> {
     let mut leaders = BTreeSet::new();
     for machine in &members {
         let Some(status) = world.status(machine).await else {
-            return Some(format!("m{} does not tell its status", machine.number));
+            return Some(format!("n{} does not tell its status", machine.number));
         };
         let is_sound = |member: &&server::Member| member.state == MemberState::Voter && member.is_connected;
         let sound: BTreeSet<u8> = status.members.iter().filter(is_sound).map(|member| member.id).collect();
         leaders.insert(status.leader);
         if !status.is_ready || sound != ids || status.members.len() > ids.len() || leaders.len() > 1 {
-            return Some(format!("the nodes are {ids:?}, but m{} says {status:?}", machine.number));
+            let list = |ids: &BTreeSet<u8>| ids.iter().map(u8::to_string).collect::<Vec<_>>().join(", ");
+            let leader = status.leader.map_or("no leader".into(), |id| format!("the leader {id}"));
+            let (ids, sound, known, number) = (list(&ids), list(&sound), status.members.len(), machine.number);
+            let readiness = if status.is_ready { "" } else { "is not ready, and " };
+            return Some(format!(
+                "the nodes have the ids {ids}, but n{number} {readiness}knows {known} members, {leader}, and the connected voters {sound}"
+            ));
         }
     }
     None

@@ -1,5 +1,6 @@
 //! What a seed decides about a cluster of servers.
 
+use sim_core::directed::Directions;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,8 @@ pub struct Scenario {
     pub(super) work: Option<Work>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) branch: Option<Branch>,
+    #[serde(default, skip_serializing_if = "Directions::is_empty")]
+    pub(super) directions: Directions,
     #[serde(skip)]
     pub(super) fork: Option<Fork>,
 }
@@ -88,12 +91,14 @@ impl Scenario {
             retention: if chance(random, 200_000) { 10 } else { 100_000 },
             open_files: Some(OPEN_FILES),
             steps: faults::draw(source, overrides),
-            trials: Trial::draw(random),
+            // A trial would pass the probes of a directed test without its faults.
+            trials: Some(Trial::draw(random)).filter(|_| overrides.test.is_none()).unwrap_or_default(),
             filler_rows: space::draw_filler_rows(random),
             stores: Store::draw(source),
             environment: Environment::draw(source),
             work: Some(Work::draw(source, operations)),
             branch: None,
+            directions: Directions::default(),
             fork: None,
         }
     }
@@ -128,6 +133,7 @@ impl Scenario {
             steps: Vec::new(),
             stores: Vec::new(),
             environment: Environment::default(),
+            directions: Directions::default(),
             fork: None,
             ..self.clone().without_work()
         }
@@ -146,7 +152,21 @@ impl Scenario {
 
     /// The time over which the operations are spread.
     pub(super) fn duration(&self) -> Duration {
-        Duration::from_millis(1_000 + self.steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>())
+        let drawn = Duration::from_millis(1_000 + self.steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>());
+        drawn.max(Duration::from_micros(self.directions.duration_us.into()))
+    }
+
+    /// See [`System::without_each_fault`](sim_core::System::without_each_fault). The later faults keep their times.
+    pub(super) fn without_each_fault(&self) -> Vec<(String, Self)> {
+        let without = |place| {
+            let mut scenario = self.clone();
+            let step = scenario.steps.remove(place);
+            if let Some(next) = scenario.steps.get_mut(place) {
+                next.after_ms = next.after_ms.saturating_add(step.after_ms);
+            }
+            (step.to_string(), scenario)
+        };
+        (0..self.steps.len()).map(without).collect()
     }
 
     /// Whether clocks may differ by more than the nodes tolerate.
@@ -223,6 +243,7 @@ impl Scenario {
             .chain(self.steps.iter().map(|step| ("fault", step.to_string())))
             .chain(self.branch.map(|branch| ("branch", branch.to_string())))
             .map(|(label, text)| (label.into(), text))
+            .chain(self.directions.rows())
             .chain(self.environment.rows())
             .collect()
     }

@@ -68,7 +68,7 @@ pub(super) async fn hold(world: &Rc<World>) -> Result<(), Broken> {
     world.heal();
     for machine in world.members() {
         let has_caught_up = world.within(20, async || table.count_on(&machine).await.is_ok()).await;
-        require(has_caught_up, || format!("m{} has room again, and still answers no read", machine.number))?;
+        require(has_caught_up, || format!("n{} has room again, and still answers no read", machine.number))?;
         table.check(&machine, &table.count_on(&machine).await?)?;
     }
     sleep(MOMENT).await;
@@ -127,7 +127,7 @@ async fn full_majority(table: &mut Table<'_>, small: &[Rc<Machine>]) -> Result<(
         let seconds = 10 + time_of_small_steps(world, machine).as_secs();
         let has_shrunk = world.within(seconds, async || store_size(machine) + first_rows * ROW / 4 < before).await;
         require(has_shrunk || table.count_on(machine).await.is_err_and(|failure| is_refusal(&failure)), || {
-            format!("after {removal}, the store of m{} has {} of {before} bytes", machine.number, store_size(machine))
+            format!("after {removal}, the store of n{} has {} of {before} bytes", machine.number, store_size(machine))
         })?;
     }
     world.heal();
@@ -144,7 +144,7 @@ pub(super) fn time_of_small_steps(world: &World, machine: &Machine) -> Duration 
 }
 
 fn leave_free(world: &World, machine: &Machine, bytes: u64) {
-    world.record.note(format!("the disk of m{} has {bytes} bytes left", machine.number));
+    world.record.note(format!("the disk of n{} has {bytes} bytes left", machine.number));
     machine.was_full.set(true);
     machine.disk.set_capacity(Some(machine.disk.used() + bytes));
 }
@@ -242,7 +242,7 @@ impl Table<'_> {
                 Ok(count) => self.check(&machine, &count)?,
                 Err(failure) if is_refusal(&failure) && is_small && excuses > 0 => excuses -= 1,
                 Err(failure) => {
-                    return Err(Broken(format!("beside full disks, a read on m{} has got {failure}", machine.number)));
+                    return Err(Broken(format!("beside full disks, a read on n{} has got {failure}", machine.number)));
                 }
             }
         }
@@ -252,7 +252,7 @@ impl Table<'_> {
     fn check(&self, machine: &Machine, count: &[String]) -> Result<(), Broken> {
         let (number, rows) = (machine.number, self.rows);
         require(count == [rows.to_string()], || {
-            format!("m{number} counts {count:?} rows, and {rows} were acknowledged")
+            format!("n{number} counts {count:?} rows, and {rows} were acknowledged")
         })
     }
 }

@@ -293,7 +293,7 @@ async fn copy(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
     cut(world, std::slice::from_ref(&twin), std::slice::from_ref(machine), true);
     world.start(&twin);
     let has_ended = async || twin.was_refused(|error| matches!(error, server::Error::Copied { .. }));
-    require(world.within(30, has_ended).await, || format!("the copy of m{} was not refused", machine.number))
+    require(world.within(30, has_ended).await, || format!("the copy of n{} was not refused", machine.number))
 }
 
 pub(super) fn copy_files(from: &SimDisk, to: &SimDisk) {

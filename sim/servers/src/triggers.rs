@@ -25,6 +25,9 @@ pub(super) enum Trigger {
     Probe,
     /// It hits the machine of the fault before, while that machine recovers.
     Chain,
+    /// A directed test has placed it. It does exactly what its name says, at once.
+    #[serde(skip)]
+    Placed,
 }
 
 /// A machine, and the name of the probe that it has passed.
@@ -55,7 +58,8 @@ impl Triggers {
     }
 
     pub fn next_probe(&self) -> Receiver<Passed> {
-        let probes = probe::all().into_iter().filter(|probe| probe.name != PLANTED);
+        let probes =
+            probe::all().into_iter().filter(|probe| probe.name != PLANTED && !sim_harness::is_only_for_tests(probe));
         self.probes.replace(probes.map(|probe| (probe, probe.hits.get())).collect());
         let (sender, receiver) = oneshot::channel();
         self.waiting.borrow_mut().push_back(sender);

@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt::Debug;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,12 +13,14 @@ use engine::sql::Output;
 use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Frontend, Greeting, Sasl, Status};
 use engine_postgres::monitor::Monitor;
 use engine_postgres::{Admission, Canceller, Connection, Effect, Embedded, Guard, Patience, Response};
+use sim_core::event::{Outcome, What};
 use sim_core::machine::Machine;
 
 use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
+use super::sent::Sent;
 use super::witness::{self, Exchange};
 use super::{CHECKER, SPLIT};
 use sim_hardware::draw::{Dice, below, chance};
@@ -60,7 +61,7 @@ pub struct Client {
     received: BytesMut,
     has_ended: bool,
     /// The last thing that the client has said, and the bytes of the answer. Few are ever shown, so they are no texts.
-    exchange: (Box<dyn Debug>, BytesMut),
+    exchange: (Sent, BytesMut),
     /// The settings that the server has reported.
     pub settings: BTreeMap<String, String>,
     /// The last description of rows.
@@ -83,7 +84,7 @@ impl Client {
             split_ppm,
             received: BytesMut::new(),
             has_ended: false,
-            exchange: (Box::new("nothing"), BytesMut::new()),
+            exchange: (Sent::Words("nothing"), BytesMut::new()),
             settings: BTreeMap::new(),
             columns: Vec::new(),
             error: None,
@@ -108,7 +109,7 @@ impl Client {
         let mut bytes = BytesMut::new();
         message.encode(&mut bytes);
         self.send(&bytes);
-        self.answer(&bytes, message.clone())
+        self.answer(&bytes, Sent::Bytes(bytes.clone().freeze()))
     }
 
     pub fn patience(&self) -> Patience {
@@ -120,7 +121,7 @@ impl Client {
         self.check(self.patience() == expected, || format!("the patience {expected:?}"))?;
         self.connection.time_out();
         self.serve();
-        Ok(self.answer(&[], "nothing for too long"))
+        Ok(self.answer(&[], Sent::Words("nothing for too long")))
     }
 
     /// Shows the connection to a monitor. It notices a signal when its client next says something.
@@ -158,30 +159,30 @@ impl Client {
             self.check(self.received[..] == *b"N", || "the letter N".into())?;
             self.received.advance(1);
         }
-        let answer = self.answer(&bytes, greeting.clone());
+        let answer = self.answer(&bytes, Sent::Greeting(greeting.clone()));
         self.compare(&answer, expected)
     }
 
     pub fn ask(&mut self, messages: &[Frontend]) -> Vec<Said> {
         let bytes = encode(messages);
         self.send(&bytes);
-        self.answer(&bytes, messages.to_vec())
+        self.answer(&bytes, Sent::Messages(messages.to_vec()))
     }
 
     /// Sends bytes that need not be messages.
     pub fn babble(&mut self, bytes: &[u8]) -> Vec<Said> {
         self.send(bytes);
-        self.answer(bytes, Bytes::copy_from_slice(bytes))
+        self.answer(bytes, Sent::Bytes(Bytes::copy_from_slice(bytes)))
     }
 
     /// What the server says unasked. As in a server, the connection goes on only if it wants to be woken.
     pub fn listen(&mut self) -> Vec<Said> {
         if pin!(self.connection.notified()).poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-            self.exchange = (Box::new("nothing"), BytesMut::new());
+            self.exchange = (Sent::Words("nothing"), BytesMut::new());
             return Vec::new();
         }
         self.serve();
-        self.answer(&[], "nothing")
+        self.answer(&[], Sent::Words("nothing"))
     }
 
     /// Asks to cancel the work of the session, and returns whether that has an effect.
@@ -200,7 +201,7 @@ impl Client {
     pub fn hang_up(mut self) -> Result<(), Wrong> {
         self.connection.close();
         self.serve();
-        let answer = self.answer(&[], "nothing, and hangs up");
+        let answer = self.answer(&[], Sent::Words("nothing, and hangs up"));
         self.compare(&answer, &[Said::End])
     }
 
@@ -208,7 +209,7 @@ impl Client {
     pub fn shut_down(&mut self) -> Vec<Said> {
         self.connection.shut_down("the server stops");
         self.serve();
-        self.answer(&[], "nothing, and the server stops")
+        self.answer(&[], Sent::Words("nothing, and the server stops"))
     }
 
     pub fn compare(&self, answer: &[Said], expected: &[Said]) -> Result<(), Wrong> {
@@ -291,8 +292,8 @@ impl Client {
     }
 
     /// Decodes all that the server has sent since the client has said `sent`, as these `bytes`.
-    fn answer(&mut self, bytes: &[u8], sent: impl Debug + 'static) -> Vec<Said> {
-        self.exchange = (Box::new(sent), self.received.clone());
+    fn answer(&mut self, bytes: &[u8], sent: Sent) -> Vec<Said> {
+        self.exchange = (sent, self.received.clone());
         let mut answer = Vec::new();
         while let Some(message) = Backend::decode(&mut self.received).expect("the server sends valid messages") {
             match &message {
@@ -307,9 +308,11 @@ impl Client {
         assert!(self.received.is_empty(), "the server sends whole messages before it waits");
         answer.extend(self.has_ended.then_some(Said::End));
         witness::note(|| Exchange { client: self.id, sent: Bytes::copy_from_slice(bytes), answer: answer.clone() });
-        self.machine.record_lazily(&[bytes, &self.exchange.1], || {
-            let [sent, answer] = self.shown_exchange();
-            format!("client {} says {sent} and gets {answer}", self.id)
+        self.machine.record_lazily(&[bytes, &self.exchange.1], &|| {
+            let ([sent, got], client) = (self.shown_exchange(), self.id as u32);
+            let has_failed = answer.iter().any(|said| matches!(said, Said::Error(_) | Said::Fatal(_)));
+            let outcome = if has_failed { Outcome::Failed } else { Outcome::Ok };
+            vec![What::answer(client, outcome, format!("sends {sent} → {got}"))]
         });
         answer
     }
@@ -318,7 +321,7 @@ impl Client {
         let mut bytes = self.exchange.1.clone();
         let messages = std::iter::from_fn(|| Backend::decode(&mut bytes).ok()?);
         let answer: Vec<Said> = messages.filter_map(Said::of).chain(self.has_ended.then_some(Said::End)).collect();
-        [format!("{:?}", self.exchange.0), shown(&answer)]
+        [self.exchange.0.to_string(), shown(&answer)]
     }
 }
 

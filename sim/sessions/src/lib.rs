@@ -10,6 +10,8 @@ mod maintenance;
 mod node;
 mod said;
 mod scene;
+mod sent;
+mod turns;
 #[doc(hidden)]
 pub mod witness;
 
@@ -20,6 +22,7 @@ use engine::probe::Probe;
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::Directions;
 use sim_core::machine::{self, Drive, Ending, Fault, Invalid, Life, Machine, Plan, Subject, scaled};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
@@ -28,6 +31,7 @@ use sim_hardware::faults::FaultName;
 use sim_harness::FaultsMode;
 
 use self::scene::Scene;
+use self::turns::{Turn, Turns};
 use sim_core::host::stacks;
 use sim_core::verdict::Verdict;
 use sim_hardware::draw::{Dice, Draw as _, MILLION, below, chance};
@@ -70,7 +74,7 @@ pub struct Options {
 }
 
 /// A conversation on tables of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Dialogue {
@@ -78,6 +82,9 @@ pub struct Dialogue {
     /// Decides what the client says. With fewer steps, it says the beginning of the same.
     pub seed: u32,
     pub steps: u8,
+    /// Shrinking keeps only these [turns](turns).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    turns: Option<Vec<Turn>>,
 }
 
 impl sim_harness::FromBytes for Sessions {
@@ -96,7 +103,15 @@ impl System for Sessions {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        probe.file.starts_with("engine/")
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {
@@ -129,7 +144,10 @@ impl System for Sessions {
     fn describe(scenario: &Scenario) -> Description {
         let topics: Vec<&str> = scenario.operations().map(|dialogue| dialogue.topic.name()).collect();
         let rows = [("dialogues".into(), topics.join(", "))].into_iter().chain(scenario.options.engine.rows());
-        Description { name: Self::NAME, rows: rows.chain(scenario.options.configurations.rows()).collect() }
+        Description {
+            name: Self::NAME,
+            rows: rows.chain(scenario.options.configurations.rows()).chain(scenario.directions.rows()).collect(),
+        }
     }
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
@@ -138,7 +156,8 @@ impl System for Sessions {
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
         let mut size = scenario.size();
-        let steps = scenario.operations().map(|dialogue| u64::from(dialogue.steps)).sum();
+        let steps = |it: &Dialogue| it.turns.as_ref().map_or(u64::MAX, |turns| turns.len() as u64).min(it.steps.into());
+        let steps = scenario.operations().map(steps).sum();
         size.0.extend([Dimension::new("steps", steps), scenario.options.engine.dimension()]);
         size
     }
@@ -152,6 +171,7 @@ impl System for Sessions {
             Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
             drop_options(shrinker);
             shorten(shrinker);
+            turns::shrink(shrinker);
         });
     }
 
@@ -173,6 +193,7 @@ pub(crate) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         topic: lots[below(random, lots.len() as u64) as usize],
         seed: random.draw() as u32,
         steps: 1 + below(random, DRAWN_STEPS) as u8,
+        turns: None,
     };
     let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
     let has_knob = |name: &str| !["node.", "raft.", "snapshot.", "locks."].iter().any(|layer| name.starts_with(layer));
@@ -218,7 +239,7 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
         if let Some(bytes) = options.result_cache_bytes {
             database.cache_results(bytes as usize);
         }
-        for (Dialogue { topic, seed: said, steps }, id) in operations.into_iter().zip(&mut ids) {
+        for (Dialogue { topic, seed: said, steps, turns }, id) in operations.into_iter().zip(&mut ids) {
             machine.record(format!("dialogue {id} begins: {}", topic.name()));
             let mut scene = Scene {
                 machine: Rc::clone(machine),
@@ -228,13 +249,15 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
                 cuts: Dice::of([seed, said.into(), 0, 0]),
                 split_ppm: options.split_ppm,
                 maintenance_ppm: options.maintenance_ppm.unwrap_or(0),
+                turns: Turns::new(Dice::of([said.into(), 0, 0, 0]), turns),
                 clients: 0,
                 node: None,
             };
             topic.hold(&mut scene, steps).map_err(|wrong| {
                 Verdict::Safety(machine.finding(CHECKER, topic.name(), wrong.message, wrong.evidence))
             })?;
-            machine.operation(Ending::Committed, format!("dialogue {id} ends"));
+            machine.count_operation(Ending::Committed);
+            machine.record(format!("dialogue {id} ends"));
         }
         machine.end_life(&faults, || drop(database));
     }
@@ -253,11 +276,11 @@ fn drop_options(shrinker: &mut Shrinker<'_, Sessions>) {
 /// A pass of shrinking. It ends the last dialogue earlier, and tries other ones of its topic with fewer steps.
 fn shorten(shrinker: &mut Shrinker<'_, Sessions>) {
     let best = shrinker.best().clone();
-    let Some(&last) = best.operations().last() else { return };
+    let Some(last) = best.operations().last().filter(|last| last.turns.is_none()) else { return };
     let with = |(steps, seed)| {
         let mut scenario = best.clone();
         let dialogues = scenario.lives.iter_mut().flat_map(|life| &mut life.operations);
-        *dialogues.last().expect("there is a last dialogue") = Dialogue { seed, steps, ..last };
+        *dialogues.last().expect("there is a last dialogue") = Dialogue { seed, steps, ..last.clone() };
         scenario
     };
     let shorter = (1..last.steps).flat_map(|steps| (0..8).map(move |other| (steps, last.seed ^ other)));

@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use engine_postgres::message::{Backend, Fields, Status};
 
+use crate::sent::{text_of, values};
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Said {
     /// The server offers version 3.0, without these extensions.
@@ -98,8 +100,28 @@ pub struct Wrong {
 /// An answer on one line.
 pub fn shown(answer: &[Said]) -> String {
     let one = |said: &Said| match said {
-        Said::Data(data) => format!("Data(\"{}\")", data.escape_ascii()),
-        other => format!("{other:?}"),
+        Said::Negotiates(extensions) => format!("version 3.0 without [{}]", extensions.join(", ")),
+        Said::Mechanisms(names) => format!("the mechanisms [{}]", names.join(", ")),
+        Said::Challenge(data) => format!("the challenge {}", text_of(data)),
+        Said::Signature(data) => format!("the signature {}", text_of(data)),
+        Said::Parameters(oids) => format!("parameters of the types {oids:?}"),
+        Said::Row(row) => values(row),
+        Said::Tag(tag) => tag.clone(),
+        Said::Suspended => "suspended".into(),
+        Said::Empty => "an empty query".into(),
+        Said::Error(state) => format!("error {state}"),
+        Said::Warning(state) => format!("warning {state}"),
+        Said::Fatal(state) => format!("fatal error {state}"),
+        Said::Notified(channel, payload) => format!("a notification on {channel}: '{payload}'"),
+        Said::CopyIn => "a request for data".into(),
+        Said::CopyOut => "a start of data".into(),
+        Said::Data(data) => format!("the data \"{}\"", data.escape_ascii()),
+        Said::Ready(Status::Idle) => "ready".into(),
+        Said::Ready(status) => format!("ready ({})", format!("{status:?}").to_lowercase()),
+        Said::End => "the end of the connection".into(),
     };
+    if answer.is_empty() {
+        return "nothing".into();
+    }
     answer.iter().map(one).collect::<Vec<_>>().join(", ")
 }

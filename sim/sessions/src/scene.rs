@@ -14,6 +14,7 @@ use super::client::{Client, Host, Style};
 use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong};
+use super::turns::Turns;
 use sim_hardware::draw::{Dice, Draw as _, below};
 
 pub type Store = AnyStorage;
@@ -29,6 +30,7 @@ pub struct Scene {
     pub cuts: Dice,
     pub split_ppm: u32,
     pub maintenance_ppm: u32,
+    pub turns: Turns,
     /// How many connections the dialogue has opened.
     pub clients: u64,
     /// With a node, new connections go there, and not to `database`.
@@ -53,6 +55,16 @@ impl Scene {
     pub fn below(&mut self, bound: usize) -> usize {
         self.machine.renew_after_branch(&mut self.dice);
         below(&mut self.dice, bound as u64) as usize
+    }
+
+    /// To be asked at the beginning of each [turn](super::turns). Returns whether shrinking has removed it.
+    pub fn skips_turn(&mut self) -> bool {
+        self.turns.skips_next(&mut self.dice)
+    }
+
+    /// To be called before the draws for a group of turns, such as the tables of a round. They then stay the same while earlier turns go.
+    pub fn begin_group(&mut self) {
+        self.skips_turn();
     }
 
     pub fn one_in(&mut self, count: usize) -> bool {

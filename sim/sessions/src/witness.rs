@@ -34,7 +34,7 @@ pub(crate) fn note(exchange: impl FnOnce() -> Exchange) {
 fn transcribe(topic: Topic, seed: u32, steps: u8) -> Vec<Exchange> {
     let mut scenario = crate::draw(&sim_harness::Source::of_seed(0), &sim_harness::Overrides::default());
     scenario.lives.truncate(1);
-    scenario.lives[0].operations = vec![Dialogue { topic, seed, steps }];
+    scenario.lives[0].operations = vec![Dialogue { topic, seed, steps, turns: None }];
     (scenario.options.split_ppm, scenario.options.maintenance_ppm) = (0, None);
     let (sender, receiver) = std::sync::mpsc::channel();
     let hold = async move |machine: Rc<_>, scenario| {

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use sim_core::command::{Choices, print, print_json, refuse_same, say, seeds};
+use sim_core::command::{Choices, Jobs, print, print_json, refuse_same, say, seeds};
 use sim_core::saved::Saved;
 
 use crate::{inspect, systems};
@@ -37,6 +37,8 @@ pub(crate) enum Inspect {
         seeds: Range<u64>,
         #[command(flatten)]
         choices: Box<Choices>,
+        #[command(flatten)]
+        jobs: Jobs,
         /// Print the counts as JSON
         #[arg(long)]
         json: bool,
@@ -64,10 +66,15 @@ impl Inspect {
                 say(&text);
                 Ok(if same { 0 } else { DIFFERENT })
             }
-            Self::Probes { seeds, choices, json } => {
+            Self::Probes { seeds, choices, jobs, json } => {
                 interrupt::listen()?;
                 let subjects = systems::subjects();
-                let counts = inspect::count_probes(seeds, &subjects.probes(&choices)?, &subjects.universes(&choices)?);
+                let counts = inspect::count_probes(
+                    seeds,
+                    &subjects.probes(&choices)?,
+                    &subjects.universes(&choices)?,
+                    jobs.count(),
+                );
                 if json {
                     print_json(&counts)?;
                 } else {

@@ -80,6 +80,7 @@ fn faults(json: bool) -> anyhow::Result<()> {
     text.push_str(
         "\nNODE is a number, \"leader\", \"follower\" or \"gateway of client 1\".\n\
          A fault happens at = \"2s\", or on = \"commit 3\", \"election 2\", \"n1 leads\", \"n1 votes\" or \"n1 syncs 40\".\n\
+         It can also wait for a probe, on = { probe = \"the log was compacted\" }, and NODE can then be \"that node\".\n\
          after = \"5ms\" delays it. It lasts for = \"1s\", or else until all faults end.\n",
     );
     print(&text)

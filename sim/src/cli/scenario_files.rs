@@ -10,7 +10,7 @@ use anyhow::{bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use commands::{Progress, files};
 use scenarios::file::{self, IsolationLevel, ScenarioFile, export};
-use scenarios::{Overrides, Workload};
+use scenarios::{Overrides, Scenario, Workload};
 use serde::Serialize;
 use sim_core::command::{print, refuse_same, say, say_json, seeds};
 use sim_core::saved::Saved;
@@ -142,7 +142,12 @@ impl Levels {
             shard: Shard::WHOLE,
             jobs: self.jobs.map_or_else(cores, usize::from),
             time_limit: self.time_limit.map(Duration::from_secs),
-            overrides: Overrides { file: Some(Arc::clone(file)), isolation: Some(isolation), ..Overrides::default() },
+            overrides: Overrides {
+                file: Some(Arc::clone(file)),
+                test: file.test().cloned(),
+                isolation: Some(isolation),
+                ..Overrides::default()
+            },
             failures: self.failures.join(isolation.to_string().replace(' ', "-")),
             corpus: None,
             recheck: 0,
@@ -164,6 +169,10 @@ impl Levels {
             Database::Orrery => sim_clients::read_scenario(&self.path)?,
             Database::Postgres => sim_clients::read_scenario_for_server(&self.path)?,
         };
+        if let Some(test) = file.test() {
+            let overrides = Overrides { file: Some(Arc::clone(&file)), ..Overrides::default() };
+            test.check::<Cluster>(&|seed| Scenario::draw(seed, &overrides)).map_err(anyhow::Error::msg)?;
+        }
         files::check_writable(&self.failures.join("writable"))?;
         interrupt::listen()?;
         let (mut levels, progress) =
@@ -233,7 +242,8 @@ impl Level {
             let message = outcome.finding().map_or("", |finding| &finding.message);
             row(&mut text, &" ".repeat(16), &format!("{}: {message}", outcome.class()));
             let advice = if outcome.is_broken() { ["make it small", "shrink"] } else { ["see why", "replay"] };
-            let _ = writeln!(text, "{:16}{}: {} {} {}", "", advice[0], program::command(), advice[1], trace.display());
+            let _ =
+                writeln!(text, "{:16}{}: {} {} {}", "", advice[0], program::command(), advice[1], program::word(trace));
         }
         text
     }

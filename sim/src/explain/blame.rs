@@ -11,28 +11,18 @@ use std::fmt::Write as _;
 use checkers::history::Outcome;
 use checkers::linearizability::UNPLACED;
 use scenarios::Told;
-use serde::Serialize;
+use sim_core::page::Decisive;
 
 use crate::explain::last_steps::last_steps;
 use crate::explain::names::mentions;
 use crate::explain::narrate::{moment, sentence};
-use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
 use crate::universe::orrery::caption::entries;
 use crate::universe::orrery::places;
+use sim_core::event::{Event, What};
 
 /// How many wrongly decided operations are blamed if none of them is related to the evidence.
 const FEW_WRONG: usize = 3;
-
-/// The moment at which the run went wrong, as far as it is known.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Decisive {
-    pub at_ns: u64,
-    /// The [number](Event::n) of the event.
-    pub event: u64,
-    /// What happened.
-    pub text: String,
-}
 
 /// Why an operation is blamed.
 #[derive(Default)]

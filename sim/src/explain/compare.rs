@@ -13,11 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use scenarios::Told;
 use similar::{Algorithm, ChangeTag, DiffOp, capture_diff_slices};
 
-use crate::explain::html::{Comparison, Fate};
 use crate::explain::names::operations;
 use crate::explain::narrate::{Account, moment, sentence};
-use crate::run::film::{Event, What};
 use crate::universe::orrery::caption::{COMMITS, Caption, plain};
+use sim_core::event::{Event, What};
+use sim_core::page::{Comparison, Fate};
 
 /// How many beats are shown before each difference.
 const BEFORE: usize = 4;

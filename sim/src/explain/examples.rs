@@ -3,7 +3,7 @@
 use checkers::history::Outcome;
 use scenarios::Told;
 
-use crate::run::film::{Event, What};
+use sim_core::event::{Event, What};
 
 /// A write that has succeeded. Client 1 begins T1 at 100 ns and has the answer at 150 ns, and so on.
 pub(super) fn told(id: u64, text: &str) -> Told {

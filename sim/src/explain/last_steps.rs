@@ -2,7 +2,7 @@
 //! mistake is then in an earlier step of the same node, which has changed the data.
 
 use crate::explain::narrate::moment;
-use crate::run::film::{Event, What};
+use sim_core::event::{Event, What};
 
 /// Describes the last steps of a node that have changed its data, the latest first: compactions, starts and commits.
 /// Empty if there are none.

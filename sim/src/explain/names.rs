@@ -13,9 +13,9 @@ use checkers::history::Invocation;
 use scenarios::{Observation, Told};
 
 use crate::explain::narrate::moment;
-use crate::run::film::{Event, What};
 use crate::run::verdict::Finding;
 use crate::universe::orrery::caption::transactions;
+use sim_core::event::{Event, What};
 
 #[derive(Clone, Debug, Default)]
 pub struct Names {

@@ -9,26 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::history::Outcome;
 use scenarios::{Observation, Told};
-use serde::Serialize;
+pub use sim_core::event::Sentence;
+pub(crate) use sim_core::event::sentence;
 pub use sim_core::report::moment;
 
-pub use crate::explain::blame::Decisive;
 use crate::explain::blame::{blame, blame_decisive, core, decide, event_at};
 use crate::explain::names::{self, Names, mentions};
 use crate::explain::statements;
 use crate::play::Footage;
-use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, Verdict};
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Sentence {
-    pub at_ns: u64,
-    /// The [number](Event::n) of the event.
-    pub event: u64,
-    pub text: String,
-    /// Whether it is about something to blame.
-    pub blamed: bool,
-}
+use sim_core::event::{Event, What};
+pub use sim_core::page::Decisive;
 
 /// If a run has more operations than this, the story tells only those to blame.
 const FEW_OPERATIONS: usize = 60;
@@ -261,52 +252,6 @@ impl Account {
         }
         story
     }
-}
-
-/// Returns the sentence for an event. `None` for events that the story leaves out.
-pub(crate) fn sentence(event: &Event) -> Option<String> {
-    let node = event.node.map(|node| format!("n{node}")).unwrap_or_default();
-    Some(match &event.what {
-        What::Message { from, to, kind, text, arrives_ns, fate, .. } => {
-            let verb = match kind.as_str() {
-                "request" => "asks",
-                "reply" => "answers",
-                "propose" => "proposes to",
-                "read-index" => "asks",
-                _ => "tells",
-            };
-            let end = match (fate.as_str(), arrives_ns) {
-                ("delivered", Some(at)) => format!("arrives at {}", moment(*at)),
-                (fate, _) => format!("it is {fate}"),
-            };
-            format!("{from} {verb} {to}: {text} ({end})")
-        }
-        What::Entry { index, text, .. } => format!("{node} has entry {index} in its log: {text}"),
-        What::Applies { index, entry, ruling, .. } => format!("{node} applies entry {index}, {entry}: {ruling}"),
-        What::Arrives { .. } | What::Log { .. } => return None,
-        What::Starts { life: 1 } => format!("{node} starts"),
-        What::Starts { life } => format!("{node} starts again (start {life})"),
-        What::Stops { why } => format!("{node} stops: {why}"),
-        What::Role { role, term } if role == "leader" => format!("{node} becomes the leader of term {term}"),
-        What::Role { role, term } if role == "candidate" => format!("{node} asks for votes in term {term}"),
-        What::Role { role, term } if role == "recovering" => {
-            format!("{node} has lost its log: it recovers from its peers, without a vote, in term {term}")
-        }
-        What::Role { .. } => return None,
-        What::Pauses => format!("{node} is paused"),
-        What::Resumes => format!("{node} is resumed"),
-        What::Fault { text, .. } => format!("fault: {text}"),
-        What::Disk { text } => format!("{node}'s disk: {text}"),
-        What::Probe { name, count } => {
-            let node = if node.is_empty() { "the cluster" } else { &node };
-            let time = if *count == 1 { "for the first time".to_string() } else { format!("{count} times so far") };
-            format!("{node}, {time}: {name}")
-        }
-        What::Peace => "the faults have stopped".to_string(),
-        What::Note { text } => text.clone(),
-        What::Mistake { text, .. } => format!("{node} {text}"),
-        What::Violation { text } => format!("violation: {text}"),
-    })
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! The [odds](sim_core::odds) of a failure of the cluster, whose steps are those of the simulator.
 
 pub(crate) use sim_core::odds::{MOMENTS, Options};
-pub use sim_core::odds::{Odds, Point, Turn};
+pub use sim_core::odds::{Odds, Turn};
 
 use crate::explain::narrate::sentence;
 use crate::explain::recording::Recording;
 use crate::play::branch;
-use crate::run::film::What;
+use sim_core::event::What;
 
 /// `None` if the run has not failed.
 pub(crate) fn estimate(recording: &Recording, options: &Options) -> Option<Odds> {
@@ -25,7 +25,7 @@ fn describe(recording: &Recording, from: u64, to: u64) -> Turn {
     let events = &film[start.min(film.len() - 1)..end.max(start + 1).min(film.len())];
     let mut told: Vec<_> = events.iter().filter(|event| !matches!(event.what, What::Probe { .. })).collect();
     told.sort_by_key(|event| matches!(event.what, What::Message { .. } | What::Arrives { .. } | What::Log { .. }));
-    let words = |event: &crate::run::film::Event| {
+    let words = |event: &sim_core::event::Event| {
         sentence(event)
             .unwrap_or_else(|| format!("{}{}", event.node.map_or(String::new(), |id| format!("n{id}: ")), event.what))
     };

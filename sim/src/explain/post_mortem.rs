@@ -12,18 +12,18 @@ use sim_core::report::Undone as _;
 use sim_core::suspects;
 
 use crate::explain::compare::{compare, same_names};
-use crate::explain::html::{self, Edge, Operation};
 use crate::explain::narrate::Account;
 use crate::explain::near::{self, Near};
 use crate::explain::odds::{self, Odds};
 use crate::explain::recording::Recording;
 use crate::play::{play, watch};
 use crate::run::Cluster;
-use crate::run::film::{Event, What};
 use crate::run::verdict::{Finding, REVISION, Verdict};
 use crate::universe::Watch;
+use sim_core::event::{Event, What};
 use sim_core::host::WallClock;
 use sim_core::host::interrupt;
+use sim_core::page::{self as html, Edge, Operation};
 
 /// About how many events all branches for the plot of the odds may have together. That takes a few seconds.
 const ODDS_EVENTS: u64 = 3_000_000;
@@ -100,6 +100,7 @@ pub(crate) fn data(
         phases: phases(&account.film),
         operations: account.told.iter().map(|told| operation(told, &account)).collect(),
         events: account.film.into_iter().filter(|event| !is_echo(&event.what)).collect(),
+        is_in_steps: false,
         passing: None,
         odds: None,
     }
@@ -126,6 +127,7 @@ fn operation(told: &Told, account: &Account) -> Operation {
     };
     Operation {
         id: told.id,
+        label: None,
         client: told.client as u32,
         name: told.name.to_string(),
         invoke_ns: told.invoke,

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use scenarios::Told;
 
 use crate::explain::names::operations;
-use crate::run::film::{Event, What};
 use crate::universe::orrery::caption::Caption;
+use sim_core::event::{Event, What};
 
 /// Fills in the text of operations that have none. In the film, operations must have their names already.
 pub fn fill(told: &mut [Told], film: &[Event]) {

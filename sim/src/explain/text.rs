@@ -1,22 +1,41 @@
 //! The text of `show` for the cluster: what was found, what the trace contains, and what happened.
 
 use scenarios::Scenario;
+use scenarios::file::interleaving_of;
+use sim_core::System as _;
+use sim_core::explanation::Explanation;
 
 use crate::explain::names::describe;
 use crate::explain::narrate::{Account, Decisive, Sentence, moment};
 use crate::play::watch;
-use crate::run::report;
 use crate::run::verdict::Verdict;
+use crate::run::{Cluster, report};
 use crate::universe::Watch;
 
-pub(crate) fn show(scenario: &Scenario) -> (String, Verdict) {
+pub(crate) fn show(scenario: &Scenario) -> Explanation {
     let (report, footage) = watch(scenario, Watch { film: true, ..Watch::default() });
     let account = Account::of(&footage, &report.outcome);
-    let mut text = match &report.outcome {
+    let found = match &report.outcome {
         Verdict::Rule(finding) => sim_core::report::evidence(finding).trim_start().to_owned(),
         _ => found(&account),
     };
-    text.push_str(&report::draw(scenario));
+    let mut story = account.story();
+    // A client of PostgreSQL's protocol does not know of a commit whose answer it has lost.
+    let of_file = scenario.application().map(|_| interleaving_of(scenario, &footage.record, &footage.log).transactions);
+    for transaction in of_file.unwrap_or_default() {
+        for at_ns in transaction.statements.iter().filter_map(|statement| statement.unseen_commit_ns) {
+            let (id, place) = (transaction.id, story.partition_point(|sentence| sentence.at_ns < at_ns));
+            let text = format!("the database commits T{id}, but its client is never told");
+            let event = story.get(place).map_or(0, |next| next.event);
+            story.insert(place, Sentence { at_ns, event, text, blamed: account.blamed.contains_key(&id) });
+        }
+    }
+    let (description, details, result) = (Cluster::describe(scenario), details(scenario), report.text());
+    Explanation { found, description, details, events: account.film, story, report: report.without_remarks(), result }
+}
+
+fn details(scenario: &Scenario) -> String {
+    let mut text = String::new();
     if !scenario.faults.is_empty() || !scenario.fates.is_empty() {
         text.push_str("\nwhat goes wrong\n");
         let faults = scenario.faults.iter().map(|fault| format!("{}: {}", fault.when, fault.kind));
@@ -29,13 +48,7 @@ pub(crate) fn show(scenario: &Scenario) -> (String, Verdict) {
         format!("client {}: {}", client.id, steps.join("; "))
     });
     lines(&mut text, programs);
-    text.push_str("\nwhat happens\n");
-    lines(&mut text, account.story().iter().map(told));
-    text.push('\n');
-    text.push_str(&report.text());
-    text.push_str(&report.outcome.line(report.seed));
-    text.push('\n');
-    (text, report.outcome)
+    text
 }
 
 fn told(sentence: &Sentence) -> String {

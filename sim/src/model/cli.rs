@@ -78,7 +78,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         let (rate, verb) = (*states as f64 / seconds, if trace.is_some() { "FAIL " } else { "" });
         tell(format!("{name:<20} {nodes:>5} {states:>9} {depth:>5} {seconds:>7.1} {rate:>8.0}  {verb}{result}"));
         if let Some(trace) = trace {
-            tell(format!("{}\nreplay: {} replay {}", steps.join("\n"), sim_core::program::command(), trace.display()));
+            tell(format!("{}\nreplay: {}", steps.join("\n"), sim_core::program::command_for("replay", trace)));
         }
         let was_interrupted = checked.result == INTERRUPTED;
         all.push(checked);

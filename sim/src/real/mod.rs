@@ -183,9 +183,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<u8> {
         }
     };
     if arguments.json {
-        say_json(&report)
+        say_json(&report);
     } else {
-        say(&report.to_string())
+        say(&report.to_string());
     }
     Ok(report.outcome.exit_code())
 }

@@ -1,7 +1,6 @@
-//! The results of a run of the cluster: its digest, its verdict and counts, its story and film, and the trace that replays
+//! The results of a run of the cluster: its digest, its verdict and counts, its story, and the trace that replays
 //! it. What all systems share is in [`sim_core`].
 
-pub mod film;
 pub(crate) mod migrate;
 pub mod remarks;
 pub mod report;

@@ -9,23 +9,28 @@ use scenarios::{FaultsMode, Overrides, Recorder, Scenario, Workload};
 use sim_core::branch::Branch;
 use sim_core::shrink::{Shrinker, Size};
 
-use sim_core::{Description, Note, Played, Purpose, System, saved};
+use sim_core::{Description, Played, Purpose, System, saved};
 
-use crate::explain::narrate::{Account, Sentence};
+use engine::probe::Probe;
+use scenarios::file::ABILITY;
+use sim_core::directed::{Action, Directions};
+
+use crate::explain::narrate::Account;
 use crate::explain::race;
 use crate::play::watch;
-use crate::run::film::What;
 use crate::run::remarks::Remarks;
 use crate::run::report::{self, Report};
 use crate::run::verdict::Verdict;
 use crate::run::{Cluster, migrate, trace};
 use crate::search::shrink;
 use crate::universe::Watch;
+use sim_core::event::What;
 
 impl System for Cluster {
     const NAME: &'static str = saved::UNNAMED;
     const FORMAT: u32 = trace::FORMAT;
     const CAN_BRANCH: bool = true;
+    const ACTIONS: &'static [Action] = ABILITY.actions;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -33,7 +38,21 @@ impl System for Cluster {
     type Remarks = Remarks;
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        Scenario::draw(seed, overrides)
+        let draw = |seed| Scenario::draw(seed, overrides);
+        overrides.test.as_ref().map_or_else(|| draw(seed), |test| test.scenario::<Self>(seed, &draw))
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    /// A sweep of the cluster also plays the other systems, unless `--system` names it.
+    fn has_probe(probe: &Probe) -> bool {
+        !sim_harness::is_only_for_tests(probe)
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        (ABILITY.runs_probe)(probe)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), scenarios::Error> {
@@ -75,9 +94,7 @@ impl System for Cluster {
             played.idle = idle(scenario, &footage.record);
         }
         if purpose == Purpose::Story {
-            let account = Account::of(&footage, &played.report.outcome);
-            let note = |Sentence { at_ns, event, text, .. }| Note { at_ns, event, text };
-            played.story = account.story().into_iter().map(note).collect();
+            played.story = Account::of(&footage, &played.report.outcome).film;
         }
         played
     }

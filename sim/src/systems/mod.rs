@@ -5,7 +5,7 @@ mod cluster;
 mod cluster_adapter;
 
 use scenarios::streams::stream;
-use sim_core::command::{Adapter, Subjects};
+use sim_core::command::Subjects;
 use sim_core::{System, Universe};
 
 use crate::hardware::draw::below;
@@ -23,23 +23,17 @@ pub use sim_store::{self as store, Store};
 /// A line here gives a system all commands.
 pub(crate) fn subjects() -> Subjects {
     let mut subjects = Subjects::new(cluster_adapter::adapter());
-    subjects.add(with_page(sim_store::adapter()));
-    subjects.add(with_page(sim_embedded::adapter()));
-    subjects.add(with_page(sim_sessions::adapter()));
-    subjects.add(with_page(sim_servers::adapter()));
-    subjects.add(with_page(sim_servers::twins::adapter()));
-    subjects.add(with_page(sim_nodes::adapter()));
+    subjects.add(sim_store::adapter());
+    subjects.add(sim_embedded::adapter());
+    subjects.add(sim_sessions::adapter());
+    subjects.add(sim_servers::adapter());
+    subjects.add(sim_servers::twins::adapter());
+    subjects.add(sim_nodes::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     subjects.add(sim_clusters::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     sim_supervisor::add_subjects(&mut subjects);
     subjects
-}
-
-/// The page of the cluster's reports can also tell the story of another system.
-fn with_page<S: System>(mut adapter: Adapter<S>) -> Adapter<S> {
-    adapter.page = crate::explain::plain::page::<S>;
-    adapter
 }
 
 /// The name of a system, and what draws its universe.

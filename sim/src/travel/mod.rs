@@ -1,10 +1,10 @@
-//! Travels through a run of the cluster: back and forth in it, and into runs that it could have been.
+//! Travels through a run: back and forth in it, and into runs that it could have been.
 //!
 //! | command | what it does |
 //! | --- | --- |
 //! | [`debug`] | goes to any moment, and looks at the nodes |
 //! | [`whatif`] | plays the run without a fault, or with another one |
-//! | [`live`] | shows it in a browser, whose visitor adds faults |
+//! | [`live`] | shows the cluster in a browser, whose visitor adds faults |
 //!
 //! All of them rest on one fact: a run repeats exactly. So none saves a state. Each plays the run again.
 
@@ -14,12 +14,12 @@ mod whatif;
 
 use std::path::Path;
 
-use anyhow::ensure;
+use anyhow::bail;
 use clap::Subcommand;
 use scenarios::Scenario;
-use sim_core::System as _;
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
+use sim_core::{System as _, Universe};
 
 use crate::systems::{self, Cluster};
 
@@ -44,13 +44,28 @@ impl Travel {
     }
 }
 
-/// The scenario of a trace, which must be of the cluster.
-fn load(path: &Path) -> anyhow::Result<Scenario> {
-    let file = Saved::read(path)?;
-    let (name, system) = (path.display(), systems::subjects().name_of(&file)?);
-    ensure!(
-        system == Cluster::NAME,
-        "{name} is of the system `{system}`, and this command needs a cluster of Orrery's simulated nodes: try `sim show`"
-    );
-    Ok(Trace::<Cluster>::parse(&file)?.scenario)
+/// The content of a trace. Only the cluster can stop in the middle of a run, and has faults of single messages.
+enum Loaded {
+    Cluster(Box<Scenario>),
+    Other(Universe),
+}
+
+fn load(path: &Path) -> anyhow::Result<Loaded> {
+    let (file, subjects) = (Saved::read(path)?, systems::subjects());
+    Ok(if subjects.name_of(&file)? == Cluster::NAME {
+        Loaded::Cluster(Trace::<Cluster>::parse(&file)?.scenario.into())
+    } else {
+        Loaded::Other(subjects.load(&file)?)
+    })
+}
+
+fn load_cluster(path: &Path) -> anyhow::Result<Scenario> {
+    match load(path)? {
+        Loaded::Cluster(scenario) => Ok(*scenario),
+        Loaded::Other(universe) => bail!(
+            "{} is of the system `{}`, and this command needs a cluster of Orrery's simulated nodes: try `sim debug`",
+            path.display(),
+            universe.system()
+        ),
+    }
 }

@@ -49,6 +49,7 @@ impl Universe {
             record.checks.extend(writes.map(|sum| (WRITES.to_owned(), sum)));
             probes.extend(caveats(&record.all));
         }
+        account.extend(self.director.account());
         let remarks = Remarks {
             faults_not_fired: self.faults_not_fired(),
             faults_ended_us: self.peace.get().map(|ns| ns / 1_000),

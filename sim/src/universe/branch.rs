@@ -39,7 +39,7 @@ impl Universe {
             self.inject(&fault);
         } else {
             // The node is in the middle of its step.
-            self.plan(tasks::now_ns(), move |universe| universe.inject(&fault));
+            self.plan(tasks::now_ns(), move |universe| _ = universe.inject(&fault));
         }
         self.plan_restart(node);
     }

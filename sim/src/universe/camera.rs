@@ -9,7 +9,7 @@ use super::orrery::{OrreryNode, OrreryWitness, Packet};
 use super::turn::{Input, Output, Role, Status};
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Delivery, Partition, Sent, Shape};
-use crate::run::film::{Event, What};
+use sim_core::event::{Event, What};
 
 pub struct Camera {
     events: Vec<Event>,
@@ -144,6 +144,21 @@ impl Universe {
                     *until = now.min(*until);
                 }
             }
+        }
+    }
+
+    /// How many events were filmed so far.
+    pub(super) fn filmed(&self) -> usize {
+        self.camera.borrow().as_ref().map_or(0, |camera| camera.events.len())
+    }
+
+    /// The fault at this place of the film has not struck after all, so it must not be drawn as one.
+    pub(super) fn film_held_back(&self, place: usize) {
+        if let Some(camera) = &mut *self.camera.borrow_mut()
+            && let Some(event) = camera.events.get_mut(place)
+            && let What::Fault { text, .. } = &event.what
+        {
+            event.what = What::note(format!("not done: {text}"));
         }
     }
 

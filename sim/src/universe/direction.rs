@@ -86,14 +86,15 @@ impl Universe {
     /// Lets a scheduled fault happen: now, or in a branch perhaps later or never.
     pub(super) fn inject_scheduled(&self, kind: &FaultKind) {
         let Some(mut dice) = self.branch.borrow_mut().as_mut().map(|dice| Dice::of([dice.draw(), 0, 0, 0])) else {
-            return self.inject(kind);
+            self.inject(kind);
+            return;
         };
         // A restart must come, and must not overtake its crash.
         let is_restart = matches!(kind, FaultKind::Restart { .. });
         if is_restart || below(&mut dice, OMITTED) > 0 {
             let delay_us = if is_restart { MOST_DELAY_US } else { below(&mut dice, MOST_DELAY_US) };
             let kind = kind.clone();
-            self.plan(tasks::now_ns() + delay_us * 1_000, move |universe| universe.inject(&kind));
+            self.plan(tasks::now_ns() + delay_us * 1_000, move |universe| _ = universe.inject(&kind));
         }
     }
 

@@ -10,6 +10,7 @@ mod camera;
 mod clients;
 mod committed;
 mod damage;
+mod directed;
 mod direction;
 mod episode;
 mod excuse;
@@ -45,6 +46,7 @@ use scenarios::file::Logged;
 use scenarios::streams::stream;
 use scenarios::{BEGINNING_MS, Scenario};
 use sim_core::branch::PendingBranch;
+use sim_core::directed::Director;
 use sim_core::signal::{self, Signal};
 use sim_core::tasks;
 
@@ -52,7 +54,6 @@ use crate::hardware::clock::NodeClock;
 use crate::hardware::draw::Dice;
 use crate::hardware::network::Network;
 use crate::run::digest::Digest;
-use crate::run::film::Event;
 use crate::run::story::Moment;
 use crate::run::verdict::Finding;
 use camera::Camera;
@@ -65,6 +66,7 @@ use orrery::{Orrery, OrreryNode};
 use record::Occurrence;
 use reigns::Reigns;
 use schedule::Timeline;
+use sim_core::event::Event;
 use traffic::Mailbox;
 use trigger::Triggers;
 use visitors::Visitors;
@@ -96,6 +98,9 @@ pub struct Universe {
     branch: RefCell<Option<Dice>>,
     /// The branch that the scenario itself asks for.
     pending_branch: PendingBranch,
+    director: Director,
+    /// When the timeline next looks for a directed fault that is due.
+    directed_ns: Cell<Option<u64>>,
     /// The quorum until the members change.
     quorum: usize,
     /// By client id.
@@ -199,6 +204,8 @@ impl Universe {
             visitors: Visitors::default(),
             branch: RefCell::default(),
             pending_branch: PendingBranch::new(scenario.branch, seed),
+            director: Director::new(&scenario.directions),
+            directed_ns: Cell::new(None),
             quorum: (usize::from(scenario.nodes) - scenario.joiners().len()) / 2 + 1,
             mailboxes: RefCell::default(),
             sent: Signal::default(),

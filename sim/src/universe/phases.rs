@@ -23,12 +23,12 @@ use super::pace::Timed;
 use super::record::Occurrence;
 use super::standstill::{Standing, describe};
 use super::{Direction, Rescued, Universe, Watch, tasks};
-use crate::run::film::{Event, What};
 use crate::run::pace::Pace;
 use crate::run::remarks::Remarks;
 use crate::run::report::Counts;
 use crate::run::story::Moment;
 use crate::run::verdict::{Finding, Verdict};
+use sim_core::event::{Event, What};
 
 /// The client that fills the tables. The clients of the scenario count from 1.
 const SETUP_CLIENT: u32 = 0;

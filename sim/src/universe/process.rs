@@ -26,6 +26,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
     let seed = universe.life_seed(id, life);
     // Probes are counted for the whole thread. Those that others passed since the last call are not this node's.
     universe.film_probes(None);
+    universe.direct(None);
     universe.acting.set(Some(id));
     let version = if universe.operator.has_upgraded(id) { NEXT_VERSION } else { VERSION };
     let mut node = OrreryNode::open(&universe.system, id, seed, version, &disk)?;
@@ -48,6 +49,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
         let slot = universe.node(id);
         slot.signal.wait(|| (!slot.inbox.borrow().is_empty()).then_some(())).await;
         universe.film_probes(None);
+        universe.direct(None);
         universe.acting.set(Some(id));
         let now_ns = tasks::now_ns();
         disk.tell_time_us(now_ns / 1_000);
@@ -82,6 +84,7 @@ async fn run(universe: &Rc<Universe>, id: u8, life: u32) -> Result<Infallible, D
             }
         }
         universe.observe_rest(id, &node.borrow());
+        universe.direct(Some(id));
         if slot.stopping.get() && node.borrow_mut().shut_down()? {
             return Err(Death::ShutDown);
         }
@@ -107,6 +110,7 @@ fn take_input(universe: &Universe, id: u8, node: &mut OrreryNode) -> Result<bool
 /// Lets the time pass that the last disk operations took.
 async fn wait_for_disk(universe: &Universe, id: u8, disk: &SimDisk) {
     universe.branch_if_due(id);
+    universe.direct(Some(id));
     universe.acting.set(None);
     let busy = disk.take_busy_us();
     if busy > 0 {
@@ -114,6 +118,7 @@ async fn wait_for_disk(universe: &Universe, id: u8, disk: &SimDisk) {
         tasks::sleep_until_ns(stalled.max(tasks::now_ns()) + busy * 1_000).await;
         // Probes that others passed meanwhile do not belong to this node.
         universe.film_probes(None);
+        universe.direct(None);
     }
 }
 

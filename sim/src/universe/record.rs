@@ -10,8 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{Universe, tasks};
 use crate::hardware::network::{Address, Sent};
 use crate::run::digest::Digest;
-use crate::run::film::What;
 use crate::run::story::{Change, Moment};
+use sim_core::event::What;
 
 pub enum Occurrence<'a> {
     /// A packet was sent, and the network has decided its fate.

@@ -11,8 +11,8 @@ use sim_core::account::{Account, Expectation};
 use super::record::Occurrence;
 use super::signal::Signal;
 use super::{Universe, tasks, translate};
-use crate::run::film::What;
 use crate::run::remarks::HELD_BACK;
+use sim_core::event::What;
 
 type Action = Box<dyn FnOnce(&Universe)>;
 
@@ -50,6 +50,8 @@ impl Universe {
     }
 
     pub fn plan_faults(&self) {
+        self.director.begin(0);
+        self.direct(None);
         for fault in &self.scenario.faults {
             match fault.when {
                 When::Time { us } => {
@@ -87,6 +89,7 @@ impl Universe {
         // This also drops planned restarts, so each node of the core is started below.
         self.timeline.actions.borrow_mut().clear();
         self.disarm();
+        self.director.pause();
         self.film_peace(false);
         self.end_losing();
         self.bad_links.take();
@@ -141,8 +144,9 @@ impl Universe {
         faults.filter(|fault| !fired.contains(&fault.when)).cloned().collect()
     }
 
-    /// Lets a fault happen now.
-    pub fn inject(&self, kind: &FaultKind) {
+    /// Lets a fault happen now. Returns false if the atlas holds it back.
+    pub fn inject(&self, kind: &FaultKind) -> bool {
+        let place = self.filmed();
         self.record(&Occurrence::Fault { kind });
         if let FaultKind::CrashLoop { node, down_us, times: 1, .. }
         | FaultKind::Wipe { node, down_us }
@@ -153,13 +157,18 @@ impl Universe {
         let held_back = || self.faults.borrow().get(HELD_BACK).copied();
         let before = held_back();
         kind.strike(self);
+        let has_struck = held_back() == before;
+        if !has_struck {
+            self.film_held_back(place);
+        }
         if let Some(position) = self.timeline.cause.get()
             && !matches!(kind, FaultKind::Aimed { .. } | FaultKind::Delayed { .. })
         {
-            self.timeline.struck.borrow_mut().entry(position).or_insert(held_back() == before);
+            self.timeline.struck.borrow_mut().entry(position).or_insert(has_struck);
         }
         // If the fault names one node, the probes that it passed belong to that node.
         self.film_probes(if let [node] = kind.nodes()[..] { Some(node) } else { None });
+        has_struck
     }
 
     /// The fault as an event of the film, with the links that it cuts.
@@ -169,6 +178,7 @@ impl Universe {
             FaultKind::Partition { shape, .. } => self.links_of(&translate::partition(shape)),
             _ => Vec::new(),
         };
-        What::Fault { kind: kind.name().to_string(), text: kind.to_string(), nodes: kind.nodes(), until_ns, cut }
+        let name = if matches!(kind, FaultKind::CrashLoop { times: 1, .. }) { "crash" } else { kind.name() };
+        What::Fault { kind: name.to_string(), text: kind.to_string(), nodes: kind.nodes(), until_ns, cut }
     }
 }

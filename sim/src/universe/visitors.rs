@@ -6,8 +6,8 @@ use scenarios::{Client as _, Failure, MAINTENANCE};
 
 use super::orrery::Orrery;
 use super::{Universe, tasks};
-use crate::run::film::What;
 use crate::run::verdict::{Finding, Verdict};
+use sim_core::event::What;
 
 /// Above the clients of any scenario, and far below those of the simulator.
 const FIRST_ID: u32 = 2_000;

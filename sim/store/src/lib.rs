@@ -25,6 +25,7 @@ use engine::storage::{AnyStorage, PluginEngine, PluginStorage};
 use serde::{Deserialize, Serialize};
 use sim_core::branch::Branch;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::{Action, Directions};
 use sim_core::machine::{self, Class, Fault, Invalid, Plan, Subject};
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
@@ -102,6 +103,7 @@ impl sim_harness::FromBytes for Store {
 impl System for Store {
     const NAME: &'static str = "store";
     const CAN_BRANCH: bool = true;
+    const ACTIONS: &'static [Action] = machine::ACTIONS;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -109,7 +111,19 @@ impl System for Store {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.directions)
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        ["engine/storage", "engine/mvcc", "engine/base"].iter().any(|layer| probe.file.starts_with(layer))
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        scenario.without_each_fault()
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {

@@ -252,10 +252,9 @@ fn the_content_of_a_file_chooses_a_cluster_of_programs() {
     refused(&["sweep", "--seeds", "0..1", &format!("--scenario={etcd}"), "--faults", "failover"], &["does not allow"]);
     let trace = include_str!("../../clusters/tests/format-4.json").replace("\"sleep\"", "\"no-such-server\"");
     let trace = write("programs.json", trace);
-    for command in ["replay", "show", "shrink", "why"] {
+    for command in ["replay", "show", "shrink", "why", "debug"] {
         refused(&[command, &trace], &["cannot find the program"]);
     }
-    refused(&["debug", &trace], &["of the system `programs`"]);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Tests films: filming does not change a run, events belong to the right node, and a correct engine makes no mistakes.
 
 use scenarios::{Overrides, Scenario};
-use sim::run::film::{Event, What};
 use sim::universe::Watch;
+use sim_core::event::{Event, What};
 
 fn draw(seed: u64) -> Scenario {
     Scenario::draw(

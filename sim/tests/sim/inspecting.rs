@@ -102,7 +102,7 @@ fn films_of_one_run_are_equal_and_of_two_differ_where_they_part() {
     assert!(text.contains("both") && text.contains("b.json (digest"), "{text}");
 
     let film = std::fs::read_to_string(place.join("a.jsonl")).unwrap();
-    let format = format!("\"film\":{}", sim::run::film::FORMAT);
+    let format = format!("\"film\":{}", sim::inspect::FILM_FORMAT);
     for other in [1, 9] {
         std::fs::write(place.join("other.jsonl"), film.replacen(&format, &format!("\"film\":{other}"), 1)).unwrap();
         let words = format!("format {other}");

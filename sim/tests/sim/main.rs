@@ -4,6 +4,7 @@ mod branching;
 mod command_line;
 mod damaged_files;
 mod determinism;
+mod directed;
 mod disk_conformance;
 mod filming;
 mod from_bytes;

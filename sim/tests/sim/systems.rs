@@ -127,7 +127,7 @@ fn kept_traces_pass<S: System>() {
     for file in files.iter().take(effort::scaled(files.len())) {
         let name = format!("{}/{}", S::NAME, file.file_name().display());
         Trace::<S>::load(&file.path()).unwrap();
-        let replay = Command::new(crate::program::program()).arg("replay").arg(file.path()).output().unwrap();
+        let replay = Command::new(crate::program::program()).arg("test").arg(file.path()).output().unwrap();
         assert!(replay.status.success(), "{name}: {}", String::from_utf8_lossy(&replay.stdout));
         assert!(readme.contains(&format!("`{name}`")), "traces/README.md does not say what {name} is");
         let error = Trace::<Cluster>::load(&file.path()).unwrap_err().to_string();
@@ -153,12 +153,12 @@ fn commands_learn_the_system_from_the_trace() {
         let played = sim(&format!("--system {system} --seed 3 --ops 12 --trace {trace}"), 0);
         assert!(played.contains(&format!("universe 3: scenario {system}")), "{played}");
         assert!(sim(&format!("replay {trace}"), 0).contains("verdict: the same; digest: the same"));
-        assert!(sim(&format!("show {trace}"), 0).contains("life 2 begins"));
+        assert!(sim(&format!("show {trace}"), 0).contains("n1 starts again (start 2)"));
         sim(&format!("film {trace} --out {system}.film"), 0);
         assert!(sim(&format!("diff {trace} {system}.film"), 0).contains("equal digests"));
         sim(&format!("report {trace} --out {system}.html"), 0);
 
-        // A run without writes is vacuous, which is a failure to shrink.
+        // A run without writes is vacuous, which is no failure to shrink.
         edit(&trace, "idle.json", |trace| {
             trace["scenario"]["lives"]
                 .as_array_mut()
@@ -166,8 +166,7 @@ fn commands_learn_the_system_from_the_trace() {
                 .iter_mut()
                 .for_each(|life| life["operations"] = json!([]));
         });
-        assert!(sim("shrink idle.json", 0).contains("FAIL vacuous/"));
-        assert!(sim("replay idle.min.json", 5).contains("verdict: the same; digest: the same"));
+        assert!(sim("shrink idle.json", 5).contains("no failure to shrink: its verdict is vacuous/"));
 
         edit(&trace, "bad.json", |trace| trace["scenario"]["drive"]["device"]["sector"] = json!(7));
         assert!(sim("replay bad.json", 2).contains("drive.device.sector"));

@@ -29,7 +29,7 @@ fn kept_traces_pass() {
     for path in traces.iter().take(effort::scaled(traces.len()).max(10)) {
         folder.write("trace.json", std::fs::read(path).unwrap());
         eprintln!("{}", path.display());
-        folder.sim("replay trace.json", 0);
+        folder.sim("test trace.json", 0);
     }
 }
 

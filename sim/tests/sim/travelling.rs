@@ -76,8 +76,6 @@ fn the_debugger_refuses_what_it_cannot_do() {
             &["line 3", words],
         );
     }
-    folder.sim("--system store --seed 1 --ops 5 --trace store.json", 0);
-    assert_has(&folder.sim("debug store.json -c where", 2), &["needs a cluster"]);
 }
 
 #[test]

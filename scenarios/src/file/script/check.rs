@@ -7,7 +7,8 @@ use engine::sql::{Category, SqlState, parse, parse_all};
 
 use super::sql::{is_code, references, substitute};
 use super::{Command, Script, Value, Variables, is_name};
-use crate::file::source::Flaw;
+use crate::file::places::flaw_of_sql;
+use sim_core::file::Flaw;
 
 /// Statements that a session handles before the parser of SQL sees them.
 const OF_SESSIONS: [&str; 9] =
@@ -92,7 +93,7 @@ fn check_syntax(sql: &str, at: usize, given: &Variables) -> Result<(), Flaw> {
                     if error.state == SqlState::SYNTAX_ERROR
                         && !OF_SESSIONS.iter().any(|it| begins_with(statement, it)) =>
                 {
-                    return Err(Flaw::of_sql(at + start, statement, &error));
+                    return Err(flaw_of_sql(at + start, statement, &error));
                 }
                 // Other errors can be those of the stand-ins.
                 _ => {}

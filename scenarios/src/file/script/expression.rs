@@ -2,7 +2,7 @@
 
 use super::functions::{Distribution, Function};
 use super::value::Value;
-use crate::file::source::Flaw;
+use sim_core::file::Flaw;
 
 /// How many operators and calls an expression may have. Parsing and evaluation recurse that deep at most.
 const MAX_SIZE: usize = 200;

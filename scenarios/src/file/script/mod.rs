@@ -20,7 +20,8 @@ pub(crate) use self::expression::{Expression, is_name};
 pub(crate) use self::functions::DEFAULT_SEED;
 pub(crate) use self::sql::substitute;
 pub(crate) use self::value::{Value, Variables};
-use super::source::{Flaw, first_word};
+use crate::file::places::first_word;
+use sim_core::file::Flaw;
 
 /// The longest script, in bytes. Finding the end of a statement can take time that is quadratic in its length.
 const MAX_BYTES: usize = 64 << 10;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::file::source::quoted;
+use sim_core::file::quoted;
 
 /// By name, without the colon.
 pub(crate) type Variables = BTreeMap<String, Value>;

@@ -65,7 +65,7 @@ fn read_with(path: &Path, read: Read) -> Result<Arc<ScenarioFile>, Error> {
         files::read(&other).map(|content| (other.display().to_string(), content)).map_err(|error| with_cause(&error))
     };
     let (name, content) = (path.display().to_string(), files::read(path)?);
-    if scenarios::file::table::top_keys(&content).iter().any(|key| key == "programs") {
+    if sim_core::file::table::top_keys(&content).iter().any(|key| key == "programs") {
         return Err(Error::Cluster(name));
     }
     Ok(Arc::new(read(&name, &content, &open)?))

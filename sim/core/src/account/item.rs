@@ -37,6 +37,8 @@ pub enum ItemKind {
     Maintenance,
     /// A text that a server should print.
     LogLine,
+    /// A named place in the code under test.
+    Probe,
 }
 
 impl ItemKind {
@@ -62,6 +64,7 @@ impl ItemKind {
             Self::Fault => "fault",
             Self::Maintenance => "maintenance",
             Self::LogLine => "log line",
+            Self::Probe => "probe",
         }
     }
 
@@ -74,6 +77,7 @@ impl ItemKind {
             Self::Invariant | Self::Assertion => "was never checked",
             Self::Fault => "never happened",
             Self::LogLine => "was never printed",
+            Self::Probe => "was never passed",
         }
     }
 }

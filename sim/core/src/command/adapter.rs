@@ -1,15 +1,20 @@
 //! Makes a [`System`] a subject of all commands. This is the only code of the command line that knows the system's types.
 
 use std::path::Path;
+use std::sync::OnceLock;
 
 use anyhow::{Context, bail};
 use commands::files;
 use engine_base::probe::{self, Probe};
 
 use super::line::{Command, SweepCommand};
-use super::{Caption, Choices, Flag, Reports, Subjects, Sweep, Why, runs, say, showing, story};
+use super::testing::Vicinity;
+use super::{Caption, Choices, Flag, Reports, Subjects, Sweep, Why, runs, say, showing};
 use crate::brief::Detail;
+use crate::directed::Ability;
+use crate::explanation::Explanation;
 use crate::hardware::faults::FaultName;
+use crate::neighbours::Neighbours;
 use crate::odds::{self, Fork};
 use crate::saved::Saved;
 use crate::state::Plan;
@@ -17,7 +22,7 @@ use crate::sweep::{Options, Shard, Summary, Tally, branching_into, play_here, sw
 use crate::trace::Trace;
 use crate::verdict::Verdict;
 use crate::worker::{Pool, Setup};
-use crate::{Purpose, System, Universe, program};
+use crate::{Purpose, System, Universe, page, program};
 
 /// What the commands need beyond [`System`]. All public fields have defaults.
 pub struct Adapter<S: System> {
@@ -30,8 +35,8 @@ pub struct Adapter<S: System> {
     pub draw_any: Draw<S>,
     /// The system's own search: for `--guided --corpus`, and for `--guided` if it cannot branch. `None` refuses these.
     pub sweep_guided: Option<Search<S>>,
-    /// Plays a scenario, and returns its text for `show`. The suspects of a failure are put after the first paragraph.
-    pub show: fn(&S::Scenario) -> (String, Verdict),
+    /// Plays a scenario for `show`.
+    pub show: fn(&S::Scenario) -> Explanation,
     /// Plays a scenario, and returns its HTML for `report`.
     pub page: fn(&S::Scenario, &Caption) -> (String, Verdict),
     /// Whether `shrink` plays its candidates in other processes of this program, where it can end one that hangs.
@@ -59,7 +64,7 @@ pub(super) struct Offer {
     pub about: &'static str,
     pub flags: &'static [Flag],
     pub faults: Vec<FaultName>,
-    pub has_probe: fn(&Probe) -> bool,
+    pub ability: Ability,
     pub is_instrumented: bool,
     /// Only a subject with [its own subcommand](Adapter::of_subcommand) has it.
     pub subcommand_advice: Option<&'static str>,
@@ -70,7 +75,7 @@ pub(super) struct Offer {
 
 impl Offer {
     pub fn probes(&self) -> Vec<&'static Probe> {
-        probe::all().into_iter().filter(|probe| self.is_instrumented && (self.has_probe)(probe)).collect()
+        probe::all().into_iter().filter(|probe| self.is_instrumented && (self.ability.runs_probe)(probe)).collect()
     }
 }
 
@@ -93,7 +98,7 @@ impl<S: System> Adapter<S> {
                 about,
                 flags,
                 faults,
-                has_probe: S::has_probe,
+                ability: Ability::of::<S>(),
                 is_instrumented: false,
                 subcommand_advice: None,
                 is_its_file: None,
@@ -104,8 +109,8 @@ impl<S: System> Adapter<S> {
             prepare: |_| Ok(()),
             draw_any: draw::<S>,
             sweep_guided: None,
-            show: story::text::<S>,
-            page: story::page::<S>,
+            show: Explanation::of::<S>,
+            page: page::of::<S>,
             shrinks_in_workers: false,
             with_file: |_, _| bail!("a trace of `{}` has no scenario file: leave out --scenario", S::NAME),
         }
@@ -168,7 +173,7 @@ impl<S: System> Adapter<S> {
     fn report(&self, file: &Saved, out: &Path) -> anyhow::Result<u8> {
         let trace = self.open(file)?;
         files::check_writable(out)?;
-        let caption = Caption::of(&trace, &format!("{} replay {}", program::command(), file.path().display()));
+        let caption = Caption::of(&trace, &program::command_for("replay", file.path()));
         let (html, outcome) = (self.page)(&trace.scenario, &caption);
         files::write(out, html.as_bytes())?;
         say(&format!("{}: {}\n", out.display(), outcome.signature()));
@@ -184,7 +189,7 @@ impl<S: System> Adapter<S> {
         let played = S::play(scenario, Purpose::Story);
         let outcome = &played.report.outcome;
         let play = |fork| S::play(&forked(scenario, fork), Purpose::Verdict).report.outcome;
-        let look = |_| format!("{} show {}", program::command(), why.path.display());
+        let look = |_| program::command_for("show", &why.path);
         why.run(played.report.seed, outcome, &|options| odds::of_story(&played.story, outcome, &play, options), &look)
     }
 
@@ -195,7 +200,7 @@ impl<S: System> Adapter<S> {
         let refusal = || format!("the system `{}` has no {lack}", S::NAME);
         let needs_own_search = *guided && (corpus.is_some() || !S::CAN_BRANCH);
         let search = needs_own_search.then(|| self.sweep_guided.with_context(refusal)).transpose()?;
-        if *require_probes && self.offer.probes().is_empty() {
+        if *require_probes && !self.offer.probes().into_iter().any(S::has_probe) {
             bail!("the system `{}` has no probes: leave out --require-probes", S::NAME);
         }
         let overrides = (self.overrides)(choices)?;
@@ -249,7 +254,7 @@ impl<S: System> Adapter<S> {
 }
 
 /// Returns the universe of a seed, and the options with which `--seed` draws it again.
-pub(super) type Universes = Box<dyn Fn(u64) -> (Universe, String)>;
+pub(super) type Universes = Box<dyn Fn(u64) -> (Universe, String) + Sync>;
 
 /// An [`Adapter`] without the types of its system.
 pub(super) trait Subject {
@@ -263,6 +268,9 @@ pub(super) trait Subject {
     fn page(&self, file: &Saved, replay: &str) -> anyhow::Result<String>;
 
     fn load(&self, file: &Saved) -> anyhow::Result<Universe>;
+
+    /// A trace and its neighbours.
+    fn vicinity(&self, file: &Saved) -> anyhow::Result<Vicinity>;
 
     /// Writes the report of a sweep's failure.
     fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()>;
@@ -300,6 +308,18 @@ impl<S: System> Subject for Adapter<S> {
         Ok(Universe::of::<S>(self.open(file)?.scenario))
     }
 
+    fn vicinity(&self, file: &Saved) -> anyhow::Result<Vicinity> {
+        let Trace { scenario, outcome, needs, .. } = self.open(file)?;
+        let neighbours = OnceLock::new();
+        let nth = move |index: u64| match index.checked_sub(1) {
+            None => Universe::of::<S>(scenario.clone()),
+            Some(index) => {
+                Universe::of::<S>(neighbours.get_or_init(|| Neighbours::<S>::of(&scenario)).get(index as usize))
+            }
+        };
+        Ok(Vicinity { outcome, needs, faults: S::expected_faults(&S::Overrides::default()), nth: Box::new(nth) })
+    }
+
     fn explain(&self, reports: &Reports, seed: u64, file: &Saved, jobs: usize) -> anyhow::Result<()> {
         reports.write::<S>(seed, file, jobs, self.page)
     }
@@ -319,16 +339,17 @@ impl<S: System> Subject for Adapter<S> {
                 self.open(&files[0])?;
                 shrink.run::<S>(&files[0], self.shrinks_in_workers)
             }
-            Command::Show { .. } => {
+            Command::Show { verbose, .. } => {
                 let trace = self.open(&files[0])?;
                 showing::announce(&trace);
-                let outcome = showing::tell(&trace, self.show, &mut say);
+                let outcome = showing::tell(&trace, self.show, Detail::of(*verbose), &mut say);
                 Caption::of(&trace, "").change(&outcome).inspect(|change| say(&format!("{change}\n")));
                 Ok(outcome.exit_code())
             }
             Command::Verify(verify) => verify.run(&files[0], &self.open_with(&files[0], verify.scenario.as_deref())?),
             Command::Report { out, .. } => self.report(&files[0], out),
             Command::Why(why) => self.why(&self.open(&files[0])?.scenario, why),
+            Command::Test(_) | Command::Keep(_) => unreachable!("these need no types of the system"),
         }
     }
 }

@@ -25,14 +25,14 @@ use crate::verdict::{Conclusion, Verdict};
 use crate::{System, program, report, shrink, worker};
 
 #[derive(Args)]
-pub(super) struct Jobs {
+pub struct Jobs {
     /// How many universes to play in parallel [default: the number of cores]
     #[arg(long, short, value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
 }
 
 impl Jobs {
-    pub(super) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.jobs.map_or_else(cores, usize::from)
     }
 }
@@ -169,7 +169,7 @@ impl Reports {
             }
         }
         let out = file.path().with_extension("html");
-        let caption = Caption::of(&trace, &format!("{} replay {}", program::command(), path.display()));
+        let caption = Caption::of(&trace, &program::command_for("replay", &path));
         let (html, _) = page(&trace.scenario, &caption);
         files::write(&out, html.as_bytes())?;
         commands::note!("seed {seed}: report: {}", out.display());
@@ -227,7 +227,7 @@ pub struct Shrink {
     /// The file for the small trace [default: NAME.min.json beside the trace]
     #[arg(long, short, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Try no smaller candidate after this many seconds. The result is then played with 20 other seeds, which takes further time
+    /// Try no smaller candidate after this many seconds. The result is then played with up to 20 other seeds, for at most a tenth more
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     time_limit: u64,
     #[command(flatten)]

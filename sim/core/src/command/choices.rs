@@ -3,6 +3,7 @@
 //! The core knows neither workloads nor isolation levels, so it keeps such values as text, and each subject parses its own.
 
 use std::fmt::Display;
+use std::path::Path;
 use std::str::FromStr;
 
 use anyhow::{Context, anyhow};
@@ -15,7 +16,7 @@ pub struct Choices {
     /// What to simulate [default: the scenario file or the seed decides]
     #[arg(long, value_name = "NAME")]
     pub system: Option<String>,
-    /// A workload, or a scenario file of SQL or of other servers
+    /// A workload, a directed test, or a scenario file of SQL or of other servers
     #[arg(long, value_name = "NAME|FILE")]
     scenario: Option<String>,
     /// The database under a scenario file of SQL: Orrery's simulated cluster, or the installed PostgreSQL [default: orrery]
@@ -86,6 +87,10 @@ impl Flag {
 }
 
 impl Choices {
+    pub(super) fn of_file(path: &Path) -> Self {
+        Self { scenario: Some(path.display().to_string()), ..Self::default() }
+    }
+
     pub fn text(&self, flag: Flag) -> Option<&str> {
         let value = match flag {
             Flag::Scenario => &self.scenario,

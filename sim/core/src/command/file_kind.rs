@@ -33,7 +33,7 @@ impl FileKind {
             Self::Trace => ("is a trace", "replay"),
             Self::Results => ("holds the results of a sweep", "merge"),
         };
-        anyhow::anyhow!("{0} {what}: try `{1} {command} {0}`", path.display(), program::command())
+        anyhow::anyhow!("{} {what}: try `{}`", path.display(), program::command_for(command, path))
     }
 
     /// Refuses a file of another kind.

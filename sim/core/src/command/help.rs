@@ -25,8 +25,10 @@ const HEADINGS: [(Task, &str); 4] = [
     (Task::LookUp, "Look things up"),
 ];
 
-const SHARED: [(Task, &[&str]); 2] =
-    [(Task::Search, &["sweep", "merge"]), (Task::Explain, &["replay", "shrink", "show", "report", "why", "verify"])];
+const SHARED: [(Task, &[&str]); 2] = [
+    (Task::Search, &["sweep", "merge", "test"]),
+    (Task::Explain, &["replay", "shrink", "show", "report", "why", "verify", "keep"]),
+];
 
 const EXIT_CODES: &str = "Exit codes: 0 pass, 1 safety or a rule of your scenario file, 2 usage or machine, 3 liveness, \
 4 determinism, 5 vacuous (nothing was tested), 6 a checker or the supervisor gave up, 7 panic or crash.";

@@ -10,7 +10,9 @@ use commands::files;
 
 use super::adapter::Offer;
 use super::file_kind::FileKind;
+use super::keep::Keep;
 use super::memory::{Memory, MergedMemory, WorkerLimits};
+use super::testing::Testing;
 use super::verify::Verify;
 use super::{Choices, Merge, Reports, Shrink, Subjects, Sweep, Task, Why, help, refuse_same, runs, spare_input};
 use crate::brief::Detail;
@@ -99,10 +101,13 @@ pub(super) enum Command {
     },
     /// Shrink a failing trace: fewer operations and faults, but the same failure
     Shrink(Shrink),
-    /// Play a trace, and tell what failed, and the whole story
+    /// Play a trace, and tell what failed, and what led there
     Show {
         /// The trace
         path: PathBuf,
+        /// Tell the whole scenario and the whole story
+        #[arg(short, long)]
+        verbose: bool,
     },
     /// Play a trace, and write a post-mortem as one HTML file, which needs no network
     Report {
@@ -116,6 +121,10 @@ pub(super) enum Command {
     Why(Why),
     /// Play a trace and its neighbours, and tell whether its bug is repaired
     Verify(Verify),
+    /// Run directed tests, scenario files and kept traces, or folders of them
+    Test(Testing),
+    /// Turn a failing trace into a directed test that searches the runs near it
+    Keep(Keep),
 }
 
 #[derive(Args)]
@@ -235,12 +244,14 @@ impl CommandLine {
                 };
                 return Ok(run().unwrap_or_else(|error| Verify::exit_code_of(&error)));
             }
+            Command::Test(testing) => return testing.run(all),
+            Command::Keep(keep) => return keep.run(all),
             Command::Shrink(shrink) => shrink.read()?,
             Command::Report { path, out } => {
                 refuse_same(path, out)?;
                 Saved::read(path)?
             }
-            Command::Show { path } | Command::Why(Why { path, .. }) => Saved::read(path)?,
+            Command::Show { path, .. } | Command::Why(Why { path, .. }) => Saved::read(path)?,
         };
         all.of_trace(&trace)?.run(command, &[trace], all)
     }

@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::Args;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Caption, Sweep, say, story};
+use super::{Caption, Sweep, say};
 use crate::brief::Detail;
 use crate::host::interrupt;
 use crate::state::{self, Excuses, Plan};
@@ -99,7 +99,7 @@ impl Memory {
                 load: &|file| Ok(Universe::of::<S>(Trace::<S>::parse(file)?.scenario)),
                 page: &|file, replay| {
                     let trace = Trace::<S>::parse(file)?;
-                    Ok(story::page::<S>(&trace.scenario, &Caption::of(&trace, replay)).0)
+                    Ok(crate::page::of::<S>(&trace.scenario, &Caption::of(&trace, replay)).0)
                 },
             };
             let reply = player.answer(request);

@@ -10,13 +10,14 @@ mod caption;
 mod choices;
 mod file_kind;
 mod help;
+mod keep;
 mod line;
 mod memory;
 mod runs;
 mod showing;
-mod story;
 mod subjects;
 mod sweeps;
+mod testing;
 mod verify;
 
 use std::path::Path;
@@ -25,7 +26,7 @@ use anyhow::Context;
 pub use commands::output::say;
 
 pub use adapter::{Adapter, Branching};
-pub use arguments::{Merge, Reports, Shrink, Sweep, Why};
+pub use arguments::{Jobs, Merge, Reports, Shrink, Sweep, Why};
 pub use caption::Caption;
 pub use choices::{Choices, Flag};
 pub use help::Task;

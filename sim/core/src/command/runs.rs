@@ -13,7 +13,7 @@ use crate::host::{WallClock, interrupt};
 use crate::replayer::Replayer;
 use crate::saved::Saved;
 use crate::trace::Trace;
-use crate::verdict::Verdict;
+use crate::verdict::{Finding, Verdict};
 use crate::worker::{self, Limits};
 use crate::{Purpose, System, Universe, digest, isolation, program, report, shrink};
 
@@ -49,7 +49,7 @@ pub(super) fn play_universe(
     } else {
         say(&detail.result(&report));
         let again = match trace {
-            Some(path) => format!("replay {}", path.display()),
+            Some(path) => format!("replay {}", program::word(path)),
             None => format!("--seed {seed}{options}"),
         };
         let line = outcome.line(seed);
@@ -68,12 +68,20 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, is_edited: bool, json: bool
     if !json {
         say(&detail.scenario(universe.seed(), &universe.describe()));
     }
-    let report = universe.play_for(Purpose::Verdict).report;
+    let mut report = universe.play_for(Purpose::Verdict).report;
+    let unmet =
+        if report.outcome.is_pass() { report.account_for(&trace.needs).unmet(&trace.needs) } else { Vec::new() };
+    // After an edit of its file, one run often misses a transaction by chance. Its pass is only qualified.
+    if !is_edited && !unmet.is_empty() {
+        let message = "this run no longer has the situation of its failure: `verify` searches its neighbours".into();
+        let (checker, anomaly) = ("vacuity".into(), "unmet-needs".into());
+        report.outcome =
+            Verdict::Vacuous(Finding { checker, anomaly, message, evidence: unmet.clone(), ..Finding::nothing() });
+    }
     // The event and the time of a failure can change with the source, so only the signatures are compared.
     let same_verdict = report.outcome.signature() == trace.outcome.signature();
     let incomparable = digest::why_incomparable(trace.digest_version);
     let same_digest = incomparable.is_none() && report.digest == trace.digest;
-    let unmet = if report.outcome.is_pass() { report.account.unmet(&trace.needs) } else { Vec::new() };
     let differences = if is_edited { Vec::new() } else { differences(trace, &report.digest) };
     if json {
         let result = serde_json::json!({
@@ -101,7 +109,7 @@ pub(super) fn replay_in<S: System>(trace: &Trace<S>, is_edited: bool, json: bool
             let command = program::command();
             say(&format!("An edit also moves the timing: `{command} verify` with --scenario tries other ones.\n"));
         }
-        if !unmet.is_empty() {
+        if is_edited && !unmet.is_empty() {
             say(&format!("This run does not exercise all that the failure has:\n  {}\n", unmet.join("\n  ")));
         }
         let qualifier = qualifier(report.gaps().len().max(unmet.len()));
@@ -183,8 +191,9 @@ pub(super) fn shrink_trace_in<S: System>(
         if let Verdict::Rule(finding) = &shrunk.report.outcome {
             say(&report::evidence(finding));
         }
-        let line = shrunk.report.outcome.line(shrunk.report.seed);
-        say(&format!("{line} | replay: {} replay {}\n", program::command(), out.display()));
+        // Shrinking may have changed the seed of the random choices, and `--seed` with that one would draw an unrelated run.
+        let line = shrunk.report.outcome.line(S::seed(&trace.scenario));
+        say(&format!("{line} | replay: {}\n", program::command_for("replay", out)));
     }
     Ok(0)
 }

@@ -1,5 +1,7 @@
 //! The command `show`, which tells each part of an explanation as soon as it is known.
 
+use crate::brief::Detail;
+use crate::explanation::Explanation;
 use crate::trace::Trace;
 use crate::verdict::Verdict;
 use crate::{System, report, suspects, worker};
@@ -14,7 +16,8 @@ pub(super) fn announce<S: System>(trace: &Trace<S>) {
 /// Writes the first paragraph of a subject's text, which has the finding. Then it ranks the suspects, and writes them and the rest.
 pub(super) fn tell<S: System>(
     trace: &Trace<S>,
-    show: fn(&S::Scenario) -> (String, Verdict),
+    explain: fn(&S::Scenario) -> Explanation,
+    detail: Detail,
     write: &mut dyn FnMut(&str),
 ) -> Verdict {
     let scenario = &trace.scenario;
@@ -23,13 +26,14 @@ pub(super) fn tell<S: System>(
         write(&format!("{}{}\n{advice}\n", report::evidence(finding).trim_start(), report::draw::<S>(scenario)));
         return trace.outcome.clone();
     }
-    let (text, outcome) = show(scenario);
-    let (finding, rest) = text.split_at(text.find("\n\n").map_or(text.len(), |end| end + 1));
+    let run = explain(scenario);
+    let finding = run.paragraphs().0;
     write(finding);
-    let suspects = suspects::section::<S>(scenario, &outcome);
+    let mut suspects = suspects::section::<S>(scenario, &run.report.outcome);
     if !suspects.is_empty() {
-        write(&format!("\n{suspects}"));
+        suspects.insert(0, '\n');
     }
-    write(rest);
-    outcome
+    write(&suspects);
+    write(&run.rest(detail, finding.lines().count() + suspects.lines().count()));
+    run.report.outcome
 }

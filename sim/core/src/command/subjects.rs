@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use engine_base::probe::Probe;
 
 use super::adapter::{Offer, Subject};
 use super::file_kind::FileKind;
+use super::testing::NEAR;
 use super::{Adapter, Choices, Flag};
+use crate::file::table;
 use crate::hardware::faults::{FaultName, Selection};
 use crate::hardware::spelling::suggest;
 use crate::saved::{Saved, UNNAMED};
@@ -34,7 +36,7 @@ impl Subjects {
     }
 
     /// Returns what draws the universe of a seed.
-    pub fn universes(&self, choices: &Choices) -> anyhow::Result<impl Fn(u64) -> Universe + use<>> {
+    pub fn universes(&self, choices: &Choices) -> anyhow::Result<impl Fn(u64) -> Universe + Sync + use<>> {
         let draw = self.choose(choices)?.universes(choices)?;
         Ok(move |seed| draw(seed).0)
     }
@@ -133,6 +135,31 @@ impl Subjects {
         };
         let file = Saved::read(path)?;
         FileKind::Scenario.require(&file)?;
+        ensure!(
+            table::top_text(file.json(), NEAR).is_none(),
+            "{} searches the runs near a trace: try `{}`",
+            path.display(),
+            crate::program::command_for("test", path)
+        );
+        if let Some(name) = table::top_text(file.json(), "system") {
+            let advice = || suggest(&name, self.systems().map(|offer| offer.name));
+            let subject = self
+                .named(&name)
+                .with_context(|| format!("{}: there is no system `{name}`: {}", path.display(), advice()));
+            let subject = subject?;
+            let offered: Vec<_> = subject.offer().faults.iter().map(|name| ((), *name)).collect();
+            let check = |item: table::Item<'_>| match item.faults()? {
+                named @ Selection::Named(_) => named
+                    .among(&offered)
+                    .map(drop)
+                    .map_err(|why| item.flaw(format!("these faults do not fit the system `{name}`"), why.to_string())),
+                _ => Ok(()),
+            };
+            let keys = table::top_keys(file.json());
+            let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+            table::read(&path.display().to_string(), file.json(), &keys, |top| top.get("faults", check))?;
+            return Ok(Some(subject));
+        }
         let mut subjects = self.0.iter().map(Box::as_ref);
         Ok(subjects.find(|subject| subject.offer().is_its_file.is_some_and(|is_its_file| is_its_file(file.json()))))
     }

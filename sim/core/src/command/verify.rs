@@ -1,5 +1,6 @@
 //! The command `verify`: plays a trace and its [neighbours](crate::neighbours), to tell whether its bug is still there.
 
+use crate::brief::qualifier;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -90,6 +91,8 @@ struct Verification {
     outcomes: BTreeMap<String, u64>,
     /// What the failure has exercised, and no run has now.
     unmet_needs: Vec<String>,
+    /// The other parts of an edited file that no passing run has exercised.
+    gaps: Vec<String>,
     /// Whether a pass may be chance.
     too_few_runs: bool,
     /// Why the trace's own run has gone another way.
@@ -139,11 +142,18 @@ impl Verify {
         let tally = if fails && (self.fail_fast || is_out_of_time) {
             Tally::default()
         } else {
-            self.tally(&trace.outcome, &|index| (neighbours.is_reduced(index), play(&neighbours.get(index))))
+            self.tally(&trace.outcome, &trace.needs, &|index| {
+                (neighbours.is_reduced(index), play(&neighbours.get(index)))
+            })
         };
         let unmet_needs = tally.unmet_needs(&own, trace);
         let failure = if fails {
-            Some(Trace::<S>::of_run(trace.scenario.clone(), &own))
+            let run = Trace::<S>::of_run(trace.scenario.clone(), &own);
+            Some(if self.scenario.is_none() && !trace.needs.is_empty() {
+                Trace { needs: trace.needs.clone(), ..run }
+            } else {
+                run
+            })
         } else {
             tally.first_failure.map(|(index, run)| Trace::of_run(neighbours.get(index), &run))
         };
@@ -174,8 +184,12 @@ impl Verify {
         let too_few_runs = verdict == Conclusion::Held && expected_failures(&before, &now) < CONVINCING_FAILURES;
         let differences = if self.scenario.is_some() { Vec::new() } else { runs::differences(trace, &own.digest) };
         let unmet_needs = if verdict == Conclusion::Broken { Vec::new() } else { unmet_needs };
+        let mut passed = tally.passed;
+        passed.add(&own.account);
+        let gaps = if verdict == Conclusion::Held && self.scenario.is_some() { passed.missing() } else { Vec::new() };
         let outcomes = tally.outcomes;
-        Ok(Verification { verdict, now, before, outcomes, unmet_needs, too_few_runs, differences }.print(self.json))
+        Ok(Verification { verdict, now, before, outcomes, unmet_needs, gaps, too_few_runs, differences }
+            .print(self.json))
     }
 
     /// One bug can show in several ways, so other kinds of failures count too.
@@ -184,7 +198,7 @@ impl Verify {
     }
 
     /// `play` also tells whether the neighbour is a reduced one.
-    fn tally(&self, recorded: &Verdict, play: &(dyn Fn(usize) -> (bool, Report) + Sync)) -> Tally {
+    fn tally(&self, recorded: &Verdict, needs: &[Item], play: &(dyn Fn(usize) -> (bool, Report) + Sync)) -> Tally {
         let (count, jobs) = (self.neighbours as usize, self.jobs.count());
         let (clock, time_limit) = (WallClock::start(), Duration::from_secs(self.time_limit));
         let progress = Progress::new(self.neighbours.into(), "neighbours", Some(time_limit));
@@ -194,10 +208,11 @@ impl Verify {
         for (index, (is_reduced, run)) in runs.enumerate() {
             progress.advance(1);
             *tally.outcomes.entry(run.outcome.signature()).or_default() += 1;
-            tally.all.add(&run.account);
+            let account = run.account_for(needs);
+            tally.all.add(&account);
             if counts_as_pass(&run, recorded) {
                 tally.has_pass = true;
-                tally.passed.add(&run.account);
+                tally.passed.add(&account);
             }
             let count = if is_reduced { &mut tally.counts.reduced } else { &mut tally.counts.reseeded };
             count.played += 1;
@@ -217,9 +232,10 @@ impl Tally {
     /// Only a run that passes meets a need, but the others can tell what has stopped it.
     fn unmet_needs<S: System>(&self, own: &Report, trace: &Trace<S>) -> Vec<String> {
         let (mut passed, mut all) = (self.passed.clone(), self.all.clone());
-        all.add(&own.account);
-        if own.outcome.is_pass() {
-            passed.add(&own.account);
+        let account = own.account_for(&trace.needs);
+        all.add(&account);
+        if counts_as_pass(own, &trace.outcome) {
+            passed.add(&account);
         }
         let unmet: Vec<_> = trace.needs.iter().filter(|need| !passed.has_exercised(need)).cloned().collect();
         let is_reached = |need: &&Item| all.has_exercised(need);
@@ -230,7 +246,7 @@ impl Tally {
 
 /// A failure early in a built-in workload shrinks to a scenario that gives the later checkers nothing to compare. Such a run is
 /// vacuous after the repair, but it has come past the failure. A vacuous run of a user's file may not have.
-fn counts_as_pass(run: &Report, recorded: &Verdict) -> bool {
+pub(super) fn counts_as_pass(run: &Report, recorded: &Verdict) -> bool {
     match run.outcome {
         Verdict::Pass => true,
         Verdict::Vacuous(_) if run.account.is_empty() && recorded.is_broken() => {
@@ -262,7 +278,7 @@ impl Verification {
         if json {
             say_json(self);
         } else {
-            say(&format!("{}{line}\n", self.table()));
+            say(&format!("{}{line}{}\n", self.table(), qualifier(self.gaps.len())));
         }
         code
     }
@@ -285,7 +301,7 @@ impl Verification {
             let outcomes: Vec<String> = self.outcomes.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             row(&mut text, "  neighbours now   ", &outcomes.join(", "));
         }
-        for need in &self.unmet_needs {
+        for need in self.unmet_needs.iter().chain(&self.gaps) {
             row(&mut text, "  untested         ", need);
         }
         if self.too_few_runs {

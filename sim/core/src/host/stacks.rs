@@ -46,7 +46,7 @@ pub fn spawn_worker<'scope, T: Send + 'scope>(
 }
 
 /// Works on each index with a worker of its own, and returns the results in order.
-pub(crate) fn in_parallel<T: Send>(indexes: Range<usize>, work: &(dyn Fn(usize) -> T + Sync)) -> Vec<T> {
+pub fn in_parallel<T: Send>(indexes: Range<usize>, work: &(dyn Fn(usize) -> T + Sync)) -> Vec<T> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = indexes.map(|index| spawn_worker(scope, move || work(index))).collect();
         threads.into_iter().map(|thread| thread.join().expect("panics are caught within")).collect()

@@ -13,20 +13,29 @@ use std::rc::Rc;
 
 use crate::branch::{Branch, PendingBranch};
 use crate::digest::Digest;
+use crate::directed::{Action, Director, Target};
+use crate::event::{Event, Outcome, What};
 use crate::hardware::disk::{Counters, SECTOR, SimDisk};
 use crate::hardware::draw::{Dice, Draw as _};
 use crate::hardware::streams::stream;
 use crate::host::thread_cpu_us;
 use crate::odds::Fork;
+use crate::record::Story;
 use crate::report::{Counts, Report, disk_faults};
 use crate::verdict::{Finding, Verdict};
-use crate::{Note, Played, Purpose, isolation, tasks};
+use crate::{Played, Purpose, isolation, tasks};
 
 pub use faults::{Class, Damage, Drive, Fault, expected_counts, scaled};
 pub use plan::{Invalid, Life, Plan};
 
 /// The power loss of a branch comes after at most so many disk operations.
 const BRANCH_OPERATIONS: u64 = 31;
+
+/// What a directed test can do to a single machine.
+pub const ACTIONS: &[Action] = &[Action::PowerOff];
+
+/// Its number in events.
+const NODE: u8 = 1;
 
 /// What [`play`] needs to know about a system.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +56,14 @@ pub fn play<Options: Clone + Sync + 'static, Operation: Clone + Sync + 'static>(
 ) -> Played<()> {
     isolation::on_new_thread(subject.stack_bytes, || {
         let start_us = thread_cpu_us();
-        let machine = Rc::new(Machine::new(subject, plan.seed, plan.drive, plan.branch(), purpose));
+        let machine = Rc::new(Machine::new(
+            subject,
+            plan.seed,
+            plan.drive,
+            plan.branch(),
+            Director::new(&plan.directions),
+            purpose,
+        ));
         machine.begin_plan(plan);
         let (shared, own) = (Rc::clone(&machine), plan.clone());
         let result = isolation::catch(|| tasks::run(plan.seed, async move { run(shared, own).await }));
@@ -76,6 +92,7 @@ pub struct Machine {
     planned_lives: Cell<usize>,
     planned_operations: Cell<u64>,
     pending_branch: PendingBranch,
+    director: Director,
     /// The source of the new random choices, once the run has branched.
     branch_dice: RefCell<Option<Dice>>,
     digest: RefCell<Digest>,
@@ -83,11 +100,18 @@ pub struct Machine {
     /// In the order of [`Subject::checkers`].
     comparisons: RefCell<Vec<u64>>,
     /// `None` if nobody has asked for the story.
-    story: Option<RefCell<Vec<Note>>>,
+    story: Option<RefCell<Story>>,
 }
 
 impl Machine {
-    fn new(subject: Subject, seed: u64, drive: Drive, branch: Option<Branch>, purpose: Purpose) -> Self {
+    fn new(
+        subject: Subject,
+        seed: u64,
+        drive: Drive,
+        branch: Option<Branch>,
+        director: Director,
+        purpose: Purpose,
+    ) -> Self {
         let disk = SimDisk::on_device(drive.disk, drive.device, stream(seed, "disk", 0));
         Self {
             subject,
@@ -104,6 +128,7 @@ impl Machine {
             planned_lives: Cell::new(0),
             planned_operations: Cell::new(0),
             pending_branch: PendingBranch::new(branch, seed),
+            director,
             branch_dice: RefCell::new(None),
             digest: RefCell::default(),
             counts: RefCell::default(),
@@ -148,14 +173,22 @@ impl Machine {
         self.is_short_of_space.set(free.is_some());
         if let Some(free) = free {
             self.count_fault("disk full");
-            self.record(format!("only {free} bytes are free"));
+            self.record_fault("disk full", format!("only {free} bytes are free"));
         }
     }
 
     /// Starts a process under these faults, and returns its handle of the disk.
     pub fn begin_life(&self, faults: &[Fault]) -> SimDisk {
         self.lives.set(self.lives.get() + 1);
-        self.record(format!("life {} begins", self.lives.get()));
+        let life = self.lives.get();
+        self.record_as(&format!("life {life} begins"), || What::Starts { life });
+        // The first life gives the run something to lose, and a life after the planned ones audits the disk.
+        if (2..=self.planned_lives.get()).contains(&(life as usize)) {
+            self.director.begin(tasks::now_ns());
+        }
+        if life == 2 {
+            self.show(None, What::Unrest);
+        }
         let faults = &self.happening(faults);
         self.disk.restart();
         self.hits_before.set(hits(&self.disk.counters()));
@@ -185,18 +218,25 @@ impl Machine {
     /// Ends the process. `shut_down` must drop what the system holds. If a fault ends the process, the disk is gone by then.
     pub fn end_life(&self, faults: &[Fault], shut_down: impl FnOnce()) {
         let faults = &self.happening(faults);
+        self.director.pause();
+        let had_power = self.disk.is_running();
         if faults.contains(&Fault::PowerLoss) {
             self.disk.power_loss();
-            self.record("the power is off".into());
+            self.record_fault("power loss", "the power is off".into());
         } else if faults.contains(&Fault::Kill) && self.disk.is_running() {
             self.disk.process_crash();
             self.count_fault("process crash");
-            self.record("the process is killed".into());
+            self.record_fault("process crash", "the process is killed".into());
         }
         shut_down();
         isolation::resume_caught_panic();
+        let why = match (had_power, self.disk.is_running()) {
+            (true, true) => "it shuts down",
+            (true, false) => "it has crashed",
+            (false, _) => "it has crashed in the middle of its work",
+        };
         self.disk.process_crash();
-        self.record(format!("life {} ends", self.lives.get()));
+        self.record_as(&format!("life {} ends", self.lives.get()), || What::Stops { why: why.into() });
         for fault in faults {
             if let Fault::Damage { how, file, permille } = *fault {
                 self.destroy(how, file, permille);
@@ -210,7 +250,19 @@ impl Machine {
         faults.iter().copied().filter(|_| dice.as_mut().is_none_or(Fork::keeps_fault)).collect()
     }
 
-    fn branch_if_due(&self) {
+    /// Follows the directions and the branch of the plan. To be called after the system has worked.
+    fn direct(&self) {
+        self.director.note_work(Some(NODE), tasks::now_ns());
+        while let Some(strike) =
+            self.director.take_due(tasks::now_ns(), &|target| (target == Target::Node(NODE)).then_some(NODE))
+        {
+            if self.disk.is_running() {
+                self.disk.power_loss();
+                self.show(Some(NODE), What::fault("power loss", "the power is off".into(), [NODE], None));
+            } else {
+                self.director.hold_back(strike, "the process had crashed already");
+            }
+        }
         let Some((mut dice, crash)) = self.pending_branch.take_if_due(None) else { return };
         tasks::reseed(dice.draw());
         self.disk.reseed(dice.draw());
@@ -257,7 +309,7 @@ impl Machine {
         if let Some(damage) = damage {
             self.damage.set(Some(how));
             self.count_fault(how.name());
-            self.record(format!("damage to {damage}"));
+            self.record_as(&format!("damage to {damage}"), || What::Disk { text: format!("damage to {damage}") });
         }
     }
 
@@ -286,22 +338,32 @@ impl Machine {
 
     /// The time that disk operations have taken since the last call, in nanoseconds. The caller lets it pass.
     pub fn take_busy_ns(&self) -> u64 {
-        self.branch_if_due();
+        self.direct();
         let busy_us = self.disk.take_busy_us();
         self.disk.tell_time_us(tasks::now_ns() / 1_000);
         busy_us * 1_000
     }
 
-    /// Adds an event to the digest and to the story. The digest also covers the time, and how much the disk has done.
+    /// Adds a note to the digest and to the story. The digest also covers the time, and how much the disk has done.
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
     pub fn record(&self, text: String) {
-        let bytes = text.into_bytes();
-        self.record_lazily(&[&bytes], || String::from_utf8_lossy(&bytes).into_owned());
+        self.record_as(&text, || What::note(&text));
     }
 
-    /// Like [`Machine::record`]. The digest takes `contents`, and the text is written only if somebody reads it.
-    #[doc(hidden)]
-    pub fn record_lazily(&self, contents: &[&[u8]], text: impl Fn() -> String) {
-        self.branch_if_due();
+    /// The same for a fault that has struck.
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
+    pub fn record_fault(&self, kind: &str, text: String) {
+        self.record_as(&text, || What::fault(kind, text.clone(), [NODE], None));
+    }
+
+    /// Adds a text to the digest, and the event for which it stands to the story.
+    pub fn record_as(&self, text: &str, what: impl Fn() -> What) {
+        self.record_lazily(&[text.as_bytes()], &|| vec![what()]);
+    }
+
+    /// The digest takes `contents`. The events are made only if somebody reads them.
+    pub fn record_lazily(&self, contents: &[&[u8]], events: &dyn Fn() -> Vec<What>) {
+        self.direct();
         let (at_ns, disk) = (tasks::now_ns(), self.disk.counters());
         let mut digest = self.digest.borrow_mut();
         digest.event(0, &[at_ns, disk.operations, disk.bytes_written]);
@@ -313,14 +375,43 @@ impl Machine {
             self.disk.reseed(dice.draw());
             self.dice.replace(Some(dice));
         }
-        tracing::info!("{}", text());
         if let Some(story) = &self.story {
-            story.borrow_mut().push(Note { at_ns, event: digest.events(), text: text() });
+            story.borrow_mut().add_probes(digest.events(), at_ns, Some(NODE));
+        }
+        drop(digest);
+        if self.story.is_some() || tracing::enabled!(tracing::Level::INFO) {
+            for what in events() {
+                tracing::info!("{what}");
+                let is_of_client = matches!(what, What::Request { .. } | What::Answer { .. });
+                self.show((!is_of_client).then_some(NODE), what);
+            }
+        }
+    }
+
+    fn show(&self, node: Option<u8>, what: What) {
+        if let Some(story) = &self.story {
+            story.borrow_mut().push(Event { n: self.digest.borrow().events(), at_ns: tasks::now_ns(), node, what });
         }
     }
 
     /// Counts and records an operation that has ended.
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
     pub fn operation(&self, ending: Ending, text: String) {
+        self.operation_of(1, ending, &text);
+    }
+
+    /// The same for one of several clients.
+    pub fn operation_of(&self, client: u32, ending: Ending, text: &str) {
+        let outcome = match ending {
+            Ending::Answered | Ending::Committed => Outcome::Ok,
+            Ending::Failed => Outcome::Failed,
+            Ending::Unknown => Outcome::Unknown,
+        };
+        self.count_operation(ending);
+        self.record_as(text, || What::answer(client, outcome, text.into()));
+    }
+
+    pub fn count_operation(&self, ending: Ending) {
         let is_faulty = self.has_failed() || self.is_short_of_space();
         let counts = &mut *self.counts.borrow_mut();
         match ending {
@@ -333,7 +424,6 @@ impl Machine {
             Ending::Failed => counts.failed += 1,
             Ending::Unknown => counts.unknown += 1,
         }
-        self.record(text);
     }
 
     /// Counts a fault, or what the system has done about one.
@@ -386,11 +476,12 @@ impl Machine {
             outcome,
             digest: digest.to_string(),
             counts,
+            account: self.director.account(),
             checks: checks().map(|(checker, count)| (checker.to_string(), count)).collect(),
             probes: engine_base::probe::counts().into_iter().map(|(name, hits)| (name.to_string(), hits)).collect(),
             ..Report::new(self.seed, self.subject.name)
         };
-        let story = self.story.as_ref().map(RefCell::take).unwrap_or_default();
+        let story = self.story.as_ref().map(RefCell::take).unwrap_or_default().events;
         Played { report, idle: idle.into_iter().collect(), story, log: Vec::new() }
     }
 }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::faults::{self, Class, Drive, Fault};
 use crate::System;
 use crate::branch::{Branch, Crash};
+use crate::directed::Directions;
 use crate::hardware::draw::{Draw, MILLION, below, chance};
 use crate::hardware::faults::FaultName;
 use crate::hardware::streams::stream;
@@ -27,6 +28,8 @@ pub struct Plan<Options, Operation> {
     pub options: Options,
     pub drive: Drive,
     pub lives: Vec<Life<Operation>>,
+    #[serde(default, skip_serializing_if = "Directions::is_empty")]
+    pub directions: Directions,
 }
 
 /// One start of the process, until it ends.
@@ -85,6 +88,7 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
             options: options(&drive),
             drive,
             lives: faults::draw(random, classes, count).into_iter().map(life).collect(),
+            directions: Directions::default(),
         }
     }
 
@@ -164,7 +168,21 @@ impl<Options: Clone, Operation: Clone> Plan<Options, Operation> {
     /// Describes the drive, and each life.
     pub fn rows(&self) -> Vec<(String, String)> {
         let lives = (1..).zip(&self.lives).map(|(number, life)| life_row(number, life.operations.len(), &life.faults));
-        [drive_row(self.drive)].into_iter().chain(lives).collect()
+        [drive_row(self.drive)].into_iter().chain(lives).chain(self.directions.rows()).collect()
+    }
+
+    /// See [`System::without_each_fault`].
+    pub fn without_each_fault(&self) -> Vec<(String, Self)> {
+        let all = self.faults();
+        let without = |(place, (life, fault)): (usize, &(usize, Fault))| {
+            let others = [&all[..place], &all[place + 1..]].concat();
+            (format!("life {}: {fault}", life + 1), self.refilled(|life| &mut life.faults, others))
+        };
+        all.iter()
+            .enumerate()
+            .filter(|(_, (_, fault))| !matches!(fault, Fault::Reconfigured { .. }))
+            .map(without)
+            .collect()
     }
 
     /// The dimensions that [`Plan::shrink`] reduces. Each rate above 0 counts as a fault.

@@ -1,11 +1,11 @@
-//! Branches the run of any system that counts its events. The steps of such a run are the notes of its story.
+//! Branches the run of any system that counts its events. The steps of such a run are the events of its story.
 
 use std::cell::Cell;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Odds, Options, Turn, estimate};
-use crate::Note;
+use crate::event::{Event, What, sentence};
 use crate::hardware::draw::{Dice, below};
 use crate::verdict::Verdict;
 
@@ -34,20 +34,22 @@ impl Fork {
     }
 }
 
-/// `None` if the run has not failed, or has failed before its first note.
+/// `None` if the run has not failed, or has failed before its first event.
 pub(crate) fn of_story(
-    story: &[Note],
+    story: &[Event],
     outcome: &Verdict,
     play: &(dyn Fn(Fork) -> Verdict + Sync),
     options: &Options,
 ) -> Option<Odds> {
+    let story: Vec<&Event> =
+        story.iter().filter(|event| !matches!(event.what, What::Log { .. } | What::Probe { .. })).collect();
     if story.is_empty() || !outcome.is_broken() {
         return None;
     }
     let note = |step: u64| &story[step as usize - 1];
     let describe = |from: u64, to: u64| {
-        let texts = story[from as usize..to as usize].iter().map(|note| note.text.clone());
-        Turn::new(note(to).at_ns, note(to).event, texts)
+        let texts = story[from as usize..to as usize].iter().copied().filter_map(sentence);
+        Turn::new(note(to).at_ns, note(to).n, texts)
     };
-    Some(estimate(story.len() as u64, &|step, seed| play(Fork { event: note(step).event, seed }), &describe, options))
+    Some(estimate(story.len() as u64, &|step, seed| play(Fork { event: note(step).n, seed }), &describe, options))
 }

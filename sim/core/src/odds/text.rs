@@ -33,7 +33,7 @@ impl Odds {
             }
         };
         self.steepest.iter().for_each(|turn| tell("the odds rise most at", turn));
-        let rough = "\nthe time was over before the moments were exact: shrink the trace, or raise --time-limit\n";
+        let rough = "\nthe time was over before the moments were exact: raise --time-limit\n";
         let rough = if self.is_rough { rough } else { "" };
         if self.certain.before == self.branches {
             return text
@@ -42,7 +42,7 @@ impl Odds {
         }
         tell("the failure is certain from", &self.certain);
         if 3 * self.certain.before > 2 * self.branches {
-            text.push_str("\nmost branches fail before it too, so this moment may be chance: shrink the trace first\n");
+            text.push_str("\nmost branches fail before it too, so this moment may be chance\n");
         }
         text.push_str(rough);
         let _ = writeln!(text, "\nlook at it: {look}");

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::account::Item;
 use crate::host::interrupt;
 use crate::neighbours::{FailureCount, NeighbourCounts, with_later_seed};
 use crate::replayer::Replayer;
@@ -62,6 +63,9 @@ pub struct Shrunk<S: System> {
     pub report: Report<S::Remarks>,
     #[serde(flatten)]
     pub gain: Gain,
+    /// The probes and the faults that the failure [needs](crate::needs).
+    #[serde(skip)]
+    needs: Vec<Item>,
 }
 
 /// What shrinking has gained, and what that has cost.
@@ -69,9 +73,11 @@ pub struct Shrunk<S: System> {
 pub struct Gain {
     pub before: Size,
     pub after: Size,
-    /// With how many of [`OTHER_DICE`] other seeds the result fails in the same way. The more, the less the failure depends
+    /// With how many of the other seeds the result fails in the same way. The more, the less the failure depends
     /// on exact timing.
     pub steadiness: u64,
+    /// How many of [`OTHER_DICE`] other seeds were played within the time limit.
+    pub other_seeds: u64,
     /// How many universes were played.
     pub played: u64,
     /// How many candidates were adopted.
@@ -116,6 +122,7 @@ pub(crate) fn shrink_with<S: System>(
     let mut trials = Trials::new(original, options.clone());
     let mut shrinker = Shrinker::<S>::new(Mode::Playing(&mut trials, replayer), scenario);
     S::shrink(&mut shrinker);
+    shrinker.remove_placed_faults();
     let Shrinker { best, steps, failure, .. } = shrinker;
     if let Some(error) = failure {
         return Err(error.into());
@@ -127,10 +134,13 @@ pub(crate) fn shrink_with<S: System>(
     let (report, _) = last_replayer.play::<S>(&best, Purpose::Verdict);
     // The first of these is the scenario itself.
     let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
-    let steadiness = trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], replayer));
+    let FailureCount { failed: steadiness, played: other_seeds } =
+        trials.count(others.len(), &|index| trial_if_valid::<S>(&others[index], replayer));
+    let needs = trials.needs.items(&S::expected_faults(&S::Overrides::default()));
     let Trials { original, played, cpu_us, .. } = trials;
     let (before, after) = (original.size, S::size(&best, &report));
-    Ok(Shrunk { scenario: best, report, gain: Gain { before, after, steadiness, played, steps, cpu_us, out_of_time } })
+    let gain = Gain { before, after, steadiness, other_seeds, played, steps, cpu_us, out_of_time };
+    Ok(Shrunk { scenario: best, report, gain, needs })
 }
 
 fn trial<S: System>(scenario: &S::Scenario, replayer: &Replayer) -> Trial {
@@ -175,6 +185,25 @@ impl<'a, S: System> Shrinker<'a, S> {
     /// costly, or that change much at once.
     pub fn collects_neighbours(&self) -> bool {
         matches!(self.mode, Mode::Collecting(_))
+    }
+
+    /// Whether the system may play the [best](Self::best) scenario itself, to learn from its run. It may not if that could hang, or
+    /// end the process.
+    pub fn may_play(&self) -> bool {
+        matches!(&self.mode, Mode::Playing(trials, _) if !worker::was_lost(&trials.original.report.outcome))
+    }
+
+    fn remove_placed_faults(&mut self) {
+        self.reduce(
+            |scenario| S::directions(&mut scenario.clone()).map(|it| it.faults.clone()).unwrap_or_default(),
+            |scenario, faults| {
+                let mut scenario = scenario.clone();
+                if let Some(directions) = S::directions(&mut scenario) {
+                    directions.faults = faults;
+                }
+                scenario
+            },
+        );
     }
 
     /// The smallest scenario so far.
@@ -276,12 +305,14 @@ impl<'a, S: System> Shrinker<'a, S> {
 impl<S: System> Shrunk<S> {
     /// The trace of the small scenario.
     pub fn trace(&self) -> Trace<S> {
-        Trace::of_run(self.scenario.clone(), &self.report)
+        let mut trace = Trace::of_run(self.scenario.clone(), &self.report);
+        trace.needs.extend(self.needs.iter().cloned());
+        trace
     }
 
     /// The file of that trace, with its steadiness, which `verify` later shows as the failures before.
     pub(crate) fn json(&self) -> Vec<u8> {
-        let reseeded = FailureCount { failed: self.gain.steadiness, played: OTHER_DICE };
+        let reseeded = FailureCount { failed: self.gain.steadiness, played: self.gain.other_seeds };
         self.trace().json_with(NeighbourCounts { reseeded, ..NeighbourCounts::default() })
     }
 }
@@ -292,7 +323,13 @@ impl Gain {
         let mut text = String::new();
         self.before.compare(&self.after, &mut text);
         let mut line = |label: &str, value: String| row(&mut text, &format!("  {label:<11} "), &value);
-        line("stability", format!("fails in the same way with {} of {OTHER_DICE} other seeds", self.steadiness));
+        line(
+            "stability",
+            match self.other_seeds {
+                0 => "no time was left to try other seeds".to_owned(),
+                played => format!("fails in the same way with {} of {played} other seeds", self.steadiness),
+            },
+        );
         let stopped = match (self.out_of_time, interrupt::has_come()) {
             (false, _) => "",
             (true, false) => "; the time limit came first",

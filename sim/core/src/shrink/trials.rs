@@ -8,6 +8,8 @@ use commands::Progress;
 
 use super::{Options, Size};
 use crate::host::{WallClock, interrupt, stacks};
+use crate::needs::Needs;
+use crate::neighbours::FailureCount;
 use crate::report::Report;
 
 /// The run of a candidate.
@@ -35,6 +37,7 @@ pub(super) struct Trials {
     /// How many universes were played, with the original.
     pub played: u64,
     pub cpu_us: u64,
+    pub needs: Needs,
     clock: WallClock,
 }
 
@@ -46,7 +49,17 @@ impl Trials {
             Progress::silent()
         };
         progress.say(original.size.line());
-        Self { cpu_us: original.report.cpu_us, original, options, progress, played: 1, clock: WallClock::start() }
+        let mut needs = Needs::default();
+        needs.add_failure(&original.report);
+        Self {
+            cpu_us: original.report.cpu_us,
+            original,
+            options,
+            progress,
+            played: 1,
+            needs,
+            clock: WallClock::start(),
+        }
     }
 
     pub fn out_of_time(&self) -> bool {
@@ -61,16 +74,25 @@ impl Trials {
                 return None;
             }
             if let Some(found) = self.alike(start, count, play, growth).into_iter().next() {
+                self.needs.add_failure(&found.1.report);
                 return Some(found);
             }
         }
         None
     }
 
-    /// Counts the candidates that fail in the same way, whatever their size and the time limit are.
-    pub fn count(&mut self, count: usize, play: Play<'_>) -> u64 {
-        let starts = (0..count).step_by(self.jobs());
-        starts.map(|start| self.alike(start, count, play, Growth::Allowed).len() as u64).sum()
+    /// Counts the candidates that fail in the same way, whatever their size is. That may exceed the time limit by a tenth.
+    pub fn count(&mut self, count: usize, play: Play<'_>) -> FailureCount {
+        let (mut sum, deadline) =
+            (FailureCount::default(), self.options.time_limit.saturating_add(self.options.time_limit / 10));
+        for start in (0..count).step_by(self.jobs()) {
+            if self.clock.elapsed() >= deadline {
+                break;
+            }
+            sum.failed += self.alike(start, count, play, Growth::Allowed).len() as u64;
+            sum.played += self.jobs().min(count - start) as u64;
+        }
+        sum
     }
 
     fn jobs(&self) -> usize {
@@ -85,6 +107,7 @@ impl Trials {
         self.played += trials.len() as u64;
         self.cpu_us += trials.iter().map(|(_, trial)| trial.report.cpu_us).sum::<u64>();
         self.progress.advance(trials.len() as u64);
+        trials.iter().filter(|(_, it)| it.report.outcome.is_pass()).for_each(|(_, it)| self.needs.add_pass(&it.report));
         trials.retain(|(_, trial)| self.is_alike(trial, growth));
         trials
     }

@@ -91,7 +91,7 @@ pub(super) struct RevisionRow {
 
 pub(super) fn replay_command(directory: &Path, id: &str, example: &Example) -> String {
     match example.trace_bytes {
-        Some(_) => format!("{} replay {}", program::command(), directory.join(trace_name(id)).display()),
+        Some(_) => program::command_for("replay", directory.join(trace_name(id))),
         None => format!("{} --seed {}, with the options of the sweep", program::command(), example.seed),
     }
 }

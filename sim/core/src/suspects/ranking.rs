@@ -13,6 +13,9 @@ use super::spectrum::Sign;
 const SHOWN: usize = 3;
 const RULES: usize = 2;
 
+/// So many further functions are only named.
+const FURTHER: usize = 7;
+
 /// With fewer failing or passing runs than this, many signs separate them by chance.
 const ENOUGH_RUNS: usize = 5;
 
@@ -83,7 +86,8 @@ impl Comparison {
             let path = source_of(sign).map(|source| source.function.as_str()).or_else(|| sign.function());
             named.insert(path.and_then(|path| path.rsplit("::").next()))
         });
-        let suspects: Vec<&Sign> = functions.chain(others).take(SHOWN).collect();
+        let functions: Vec<&Sign> = functions.take(SHOWN + FURTHER).collect();
+        let suspects: Vec<&Sign> = functions.iter().copied().chain(others).take(SHOWN).collect();
 
         let line = |sign: &Sign| {
             let text = source_of(sign).map_or_else(|| sign.to_string(), ToString::to_string);
@@ -91,6 +95,9 @@ impl Comparison {
         };
         let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
         lines.extend(suspects.iter().zip(1..).map(|(sign, rank)| format!("{rank}. {}", line(sign))));
+        let place = |sign: &&Sign| source_of(sign).map_or_else(|| sign.who(), ToString::to_string);
+        let further: Vec<String> = functions.iter().skip(SHOWN).map(place).collect();
+        lines.extend((!further.is_empty()).then(|| format!("then: {}", further.join(", "))));
         let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;
         let event = ranked.iter().find(|sign| matches!(sign, Sign::Probe { .. } | Sign::Fault(_)) && is_clear(sign));
         lines.extend(event.filter(|sign| !suspects.contains(sign)).map(|sign| format!("also: {}", line(sign))));

@@ -46,10 +46,20 @@ impl Sign {
     }
 }
 
+impl Sign {
+    /// Like `` `commit` in engine::node ``.
+    pub fn who(&self) -> String {
+        if let Self::Rule(place) = self {
+            return place.clone();
+        }
+        let function = self.function().and_then(|path| path.rsplit_once("::"));
+        function.map_or_else(|| "the run".to_owned(), |(module, name)| format!("`{name}` in {module}"))
+    }
+}
+
 impl fmt::Display for Sign {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let function = self.function().and_then(|path| path.rsplit_once("::"));
-        let who = function.map_or_else(|| "the run".to_owned(), |(module, name)| format!("`{name}` in {module}"));
+        let who = self.who();
         match self {
             Self::Rule(place) => write!(f, "{place} breaks its rule"),
             Self::Panic(_) => write!(f, "{who} is on the stack of the panic"),

@@ -26,11 +26,20 @@ impl Figures<'_> {
         commands
     }
 
+    /// What follows the number of failures, like `, 2 tested too little`.
+    pub(super) fn untested(&self) -> String {
+        match self.failures.len() as u64 - self.broken() {
+            0 => String::new(),
+            count => format!(", {} tested too little", crate::report::number(count)),
+        }
+    }
+
     pub(super) fn github_summary(&self, partial: bool) -> String {
         let (failed, played) = (self.failures.len(), self.played);
         let passed = self.exit_code(partial) == 0;
         let sign = if passed { "✅" } else { "❌" };
-        let mut text = format!("### {sign} Sweep: {} of {played} universes failed\n\n", self.broken());
+        let mut text =
+            format!("### {sign} Sweep: {} of {played} universes failed{}\n\n", self.broken(), self.untested());
         for problem in self.problems(partial) {
             let _ = writeln!(text, "**{}**\n", encode_text(&problem));
         }

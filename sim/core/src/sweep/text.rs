@@ -23,7 +23,7 @@ impl Failure {
 
     /// Returns the command that replays the trace.
     pub fn replay(&self) -> String {
-        format!("{} replay {}", program::command(), self.trace.display())
+        program::command_for("replay", &self.trace)
     }
 
     /// Returns the command that plays the failure again: its seed, which needs no trace, or the trace if no seed draws
@@ -56,11 +56,11 @@ impl Figures<'_> {
         let mut text = String::new();
         let mut row = |lines, label: &str, value: String| detail.row(&mut text, label, &value, lines);
         row(1, "sweep", self.swept());
-        let untested = match self.failures.len() as u64 - self.broken() {
-            0 => String::new(),
-            count => format!(", {} tested too little", number(count)),
-        };
-        row(1, "universes", format!("{} played, {} failed{untested}", number(self.played), number(self.broken())));
+        row(
+            1,
+            "universes",
+            format!("{} played, {} failed{}", number(self.played), number(self.broken()), self.untested()),
+        );
         if self.skipped > 0 {
             let why = match self.failures {
                 _ if self.interrupted => "the sweep was interrupted",

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// The crates of this repository that the core may use. `engine-base` has the trait `Disk` and probes.
-const ALLOWED: [&str; 4] = ["commands", "engine-base", "sim-core", "sim-hardware"];
+/// The crates of this repository that the core may use. `engine-base` has the trait `Disk` and probes, and `checkers` has the
+/// frame of all pages.
+const ALLOWED: [&str; 5] = ["checkers", "commands", "engine-base", "sim-core", "sim-hardware"];
 
 #[test]
 fn the_core_depends_on_no_database_and_not_on_madsim() {

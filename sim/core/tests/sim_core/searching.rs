@@ -44,7 +44,7 @@ fn a_bug_is_found_replayed_and_shrunk() {
     let trace = Trace::<Counter>::load(&failure.trace).unwrap();
     let replayed = Counter::play(&trace.scenario, Purpose::Story);
     assert_eq!((&replayed.report.digest, &replayed.report.outcome), (&trace.digest, &trace.outcome));
-    assert_eq!(replayed.story.len() as u64, replayed.report.counts.events);
+    assert_eq!(replayed.story.last().unwrap().n, replayed.report.counts.events);
 
     let shrunk = |jobs| {
         let options = shrink::Options { jobs, time_limit: Duration::from_mins(1), steps: None, progress: false };

@@ -15,6 +15,7 @@ use std::rc::Rc;
 use engine::database::{DatabaseOptions, Session};
 use engine::sql::{Failure, SqlState};
 use engine::storage::AnyStorage;
+use sim_core::event::What;
 use sim_core::machine::{Ending, Life, Machine};
 use sim_core::signal::Signal;
 use sim_core::{tasks, threads};
@@ -197,10 +198,11 @@ impl Run {
         while self.database.borrow().is_some() && self.verdict.borrow().is_none() && !self.is_exhausted.get() {
             let next = self.pending.borrow_mut().get_mut(&thread).and_then(VecDeque::pop_front);
             let Some((id, action)) = next else { break };
-            self.machine.record(format!("thread {thread} begins T{id}: {action}"));
+            let request = || What::Request { client: thread.into(), text: format!("begins T{id}: {action}") };
+            self.machine.record_as(&format!("thread {thread} begins T{id}: {action}"), request);
             let (ending, how) = self.perform(&database, &mut session, &mut held, id, action);
             self.schedule.end_operation();
-            self.machine.operation(ending, format!("T{id} {how}"));
+            self.machine.operation_of(thread.into(), ending, &format!("T{id} {how}"));
             if ending == Ending::Committed {
                 let work = tasks::steps() + LATCHES_PER_DISK_OPERATION * self.schedule.disk().counters().operations;
                 self.is_exhausted.set(self.options.budget.is_some_and(|budget| work > budget));

@@ -1,5 +1,6 @@
 //! Begins and ends the episodes of faults. If two kills or pauses of a node overlap, the first end counts for both.
 
+use sim_core::event::What;
 use sim_core::hardware::network::{Endpoints, Partition, PartitionId};
 use sim_core::verdict::Verdict;
 
@@ -12,7 +13,9 @@ const ERRORS_PPM: u32 = 200_000;
 
 impl<N: Node> World<N> {
     pub fn begin_fault(&mut self, episode: Episode) {
-        self.record.event(format_args!("fault begins: {episode}"));
+        let until_ns = Some(self.record.now_ns + episode.for_us * 1_000);
+        let what = || What::fault(episode.trouble.name(), episode.to_string(), episode.nodes.iter().copied(), until_ns);
+        self.record.event_as(format_args!("fault begins: {episode}"), None, what);
         self.record.count_fault(episode.trouble.name(), 1);
         self.active_faults += 1;
         for &id in &episode.nodes {

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use checkers::linearizability::second_opinion;
+use sim_core::event::What;
 use sim_core::host::thread_cpu_us;
 use sim_core::record::Record;
 use sim_core::report::{Report, disk_faults};
@@ -56,7 +57,7 @@ fn phases<N: Node>(world: &mut World<N>, scenario: &Scenario<Request<N>>) -> Res
     ask_until_answered(world, "never-ready", read)?;
 
     let first = world.clients.calls.len();
-    world.record.event(format_args!("the workload begins"));
+    world.record.event_as(format_args!("the workload begins"), None, || What::Unrest);
     world.network.set_faults_enabled(true);
     world.active_faults = usize::from(scenario.message_faults_ppm > 0);
     for planned in &scenario.requests {
@@ -67,7 +68,7 @@ fn phases<N: Node>(world: &mut World<N>, scenario: &Scenario<Request<N>>) -> Res
     }
     world.run_for(scenario.end_us() * 1_000 + RETRY_NS)?;
 
-    world.record.event(format_args!("all faults have ended"));
+    world.record.event_as(format_args!("all faults have ended"), None, || What::Peace);
     world.network.set_faults_enabled(false);
     world.active_faults = 0;
     // A read comes first, because the write could hide a loss.

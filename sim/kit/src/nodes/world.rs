@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use sim_core::event::{Outcome, What};
 use sim_core::hardware::clock::NodeClock;
 use sim_core::hardware::disk::{DiskOptions, SimDisk};
 use sim_core::hardware::draw::{Dice, Draw as _};
@@ -172,7 +173,8 @@ impl<N: Node> World<N> {
             }
             Timer::Ask(node, request) => {
                 let id = self.clients.begin(self.record.now_ns, node, request.clone());
-                self.record.event(format_args!("request {id} to n{node}: {request:?}"));
+                let what = || What::Request { client: lane(id), text: format!("sends request {id}: {request:?}") };
+                self.record.event_as(format_args!("request {id} to n{node}: {request:?}"), Some(node), what);
                 if self.machine(node).running.is_none() {
                     self.reply(node, id, None);
                 }
@@ -207,7 +209,8 @@ impl<N: Node> World<N> {
             process: Process::new(machine.disk.clone()),
             effects: Vec::new(),
         };
-        self.record.event(format_args!("n{id} starts"));
+        let life = machine.starts as u32;
+        self.record.event_as(format_args!("n{id} starts"), Some(id), || What::Starts { life });
         match self.call(&mut host, N::start) {
             Ok(node) => self.machine(id).running = Some(Running { node, host, waiting: None }),
             Err(death) => self.judge_death(id, death)?,
@@ -221,6 +224,7 @@ impl<N: Node> World<N> {
         machine.disk.process_crash();
         if let Some(Running { node, host, .. }) = machine.running.take() {
             host.process.shut_down(node).expect("the panics of a dead process do not count");
+            self.record.show(Some(id), || What::Stops { why: "its process has ended".into() });
         }
     }
 
@@ -272,10 +276,12 @@ impl<N: Node> World<N> {
             counts.ok += 1;
             counts.committed += u64::from(is_write);
             counts.committed_under_fault += u64::from(is_write && self.active_faults > 0);
-            self.record.event(format_args!("request {id} is answered: {response:?}"));
+            let what = || What::answer(lane(id), Outcome::Ok, format!("gets {response:?} for request {id}"));
+            self.record.event_as(format_args!("request {id} is answered: {response:?}"), Some(node), what);
         } else {
             counts.failed += 1;
-            self.record.event(format_args!("request {id} is refused"));
+            let what = || What::answer(lane(id), Outcome::Failed, format!("gets a refusal of request {id}"));
+            self.record.event_as(format_args!("request {id} is refused"), Some(node), what);
         }
     }
 
@@ -298,4 +304,10 @@ impl<N: Node> World<N> {
         self.schedule(RESTART_NS, Timer::Start(id));
         Ok(())
     }
+}
+
+/// Requests belong to no client. They take turns on a few lanes, so that concurrent ones stay apart.
+fn lane(id: RequestId) -> u32 {
+    const LANES: u64 = 8;
+    1 + (id % LANES) as u32
 }

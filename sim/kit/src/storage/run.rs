@@ -124,7 +124,7 @@ impl Run<'_> {
     fn call<T>(&self, code: impl FnOnce() -> crate::Result<T>) -> Result<T, Stop> {
         self.process.call(code).map_err(|death| match death {
             Death::Crash => {
-                self.machine.record("the power fails within a call".into());
+                self.machine.record_fault("power loss", "the power fails within a call".into());
                 Stop::Fault
             }
             Death::Error(error) if self.machine.has_failed() || self.machine.is_short_of_space() => {

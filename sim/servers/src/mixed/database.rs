@@ -1,5 +1,6 @@
 //! What the mixed workload needs from the system that runs it.
 
+use sim_core::event::What;
 use std::fmt;
 use std::time::Duration;
 
@@ -44,7 +45,11 @@ pub trait Database {
     fn has_collected(&self) -> bool;
 
     /// Adds an event to the digest and to the story.
-    fn note(&self, text: String);
+    fn record(&self, what: What);
+
+    fn note(&self, text: String) {
+        self.record(What::Note { text });
+    }
 
     fn overlaps(&self) -> &Overlaps;
 

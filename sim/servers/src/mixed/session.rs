@@ -1,5 +1,6 @@
 //! A client of the mixed workload. It runs operations, judges their errors, and tracks what its open transaction has done.
 
+use sim_core::event::{self, What};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -248,10 +249,14 @@ impl<'m, 'd> Session<'m, 'd> {
 
     async fn await_answer(&mut self, request: Request<'_>) -> Result<TextResult, Failure> {
         let (client, sent_ns) = (self.client.as_mut().expect("it is connected"), self.mix.database.now_ns());
-        self.mix.database.note(format!("c{}: {request}", self.number));
+        self.mix.database.record(What::Request { client: self.number.into(), text: format!("sends {request}") });
         let result = client.send(request).await;
         match &result {
-            Ok(result) => self.note(&format!("gets {}", result.tag)),
+            Ok(result) => self.mix.database.record(What::answer(
+                self.number.into(),
+                event::Outcome::Ok,
+                format!("gets {}", result.tag),
+            )),
             Err(failure) => self.judge_failure(&request.to_string(), sent_ns, failure),
         }
         self.answered_ns = sent_ns;
@@ -274,7 +279,9 @@ impl<'m, 'd> Session<'m, 'd> {
     }
 
     fn judge_failure(&self, request: &str, sent_ns: u64, failure: &Failure) {
-        self.note(&format!("gets {failure}"));
+        let is_in_doubt = failure.state().is_none_or(|state| state == SqlState::STATEMENT_COMPLETION_UNKNOWN);
+        let outcome = if is_in_doubt { event::Outcome::Unknown } else { event::Outcome::Failed };
+        self.mix.database.record(What::answer(self.number.into(), outcome, format!("gets {failure}")));
         self.mix.database.compared("errors");
         if !self.has_cause(failure.state(), sent_ns) {
             let message = format!("c{} has got an error that nothing explains: {failure}, for {request}", self.number);

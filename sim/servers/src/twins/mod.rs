@@ -15,11 +15,12 @@ mod scenario;
 
 use engine::probe::Probe;
 use sim_core::command::{Adapter, Branching};
+use sim_core::directed::{Action, Directions};
 use sim_core::machine::Invalid;
 use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
-use sim_harness::{Overrides, Source};
+use sim_harness::Overrides;
 
 use super::{Fault, faults};
 pub use scenario::Scenario;
@@ -30,6 +31,7 @@ pub struct Twins;
 
 impl System for Twins {
     const NAME: &'static str = "twins";
+    const ACTIONS: &'static [Action] = Action::ALL;
 
     type Scenario = Scenario;
     type Overrides = Overrides;
@@ -37,7 +39,20 @@ impl System for Twins {
     type Remarks = ();
 
     fn draw(seed: u64, overrides: &Overrides) -> Scenario {
-        Scenario::draw(&Source::of_seed(seed), overrides)
+        overrides.directed::<Self>(seed, Scenario::draw)
+    }
+
+    fn directions(scenario: &mut Scenario) -> Option<&mut Directions> {
+        Some(&mut scenario.cluster.directions)
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        let clusters = scenario.cluster.without_each_fault().into_iter();
+        clusters.map(|(fault, cluster)| (fault, Scenario { cluster, ..scenario.clone() })).collect()
+    }
+
+    fn runs_probe(probe: &Probe) -> bool {
+        super::Servers::runs_probe(probe)
     }
 
     fn validate(scenario: &Scenario) -> Result<(), Invalid> {

@@ -15,7 +15,8 @@ use super::{Scenario, Twins, costs};
 use crate::environment::Interleaving;
 use crate::machines::World;
 use crate::mixed::Cause;
-use crate::run;
+use crate::{direction, run};
+use sim_core::event::{Outcome, What};
 
 /// A lock is released by a message, so a statement can seem to wait for a moment. So many seconds later, it really waits.
 const SECONDS_TO_WAKE: u64 = 3;
@@ -65,9 +66,12 @@ fn broken(world: &World, what: &str, error: &Error) -> Verdict {
 }
 
 fn tell(world: &World, step: &Step, answers: &Answers) {
-    world.record.note(format!("{}: {}", letter(step.session), step.text));
+    let client = |session: usize| session as u32 + 1;
+    let text = format!("(session {}) sends {}", letter(step.session), step.text);
+    world.record.event(None, What::Request { client: client(step.session), text });
     for (session, answer) in answers.iter().enumerate().filter(|(_, answer)| **answer != Answer::Idle) {
-        world.record.note(format!("{}: gets {:.300}", letter(session), answer.to_string()));
+        let outcome = if answer.code().is_some() { Outcome::Failed } else { Outcome::Ok };
+        world.record.event(None, What::answer(client(session), outcome, format!("gets {:.300}", answer.to_string())));
     }
 }
 
@@ -98,7 +102,7 @@ async fn compare(world: &Rc<World>, scenario: &Scenario, expected: &[Expected]) 
         Comparison { scenario, host, server, heard: Default::default(), sequences: Sequences::default() };
     let program = std::pin::pin!(comparison.run(expected));
     // The faults that have not begun when the program ends would meet nothing.
-    match select(program, std::pin::pin!(run::disturb(world))).await {
+    match select(program, std::pin::pin!(direction::during(world, run::disturb(world)))).await {
         Either::Left((result, _)) => result,
         Either::Right(((), program)) => {
             // Jobs and chores are held no longer than the faults last, so that each statement can be required to end.

@@ -131,7 +131,7 @@ impl Scenario {
     }
 
     pub(super) fn rows(&self) -> Vec<(String, String)> {
-        let gateways = self.gateways.map(|gateway| format!("m{}", gateway % self.cluster.nodes + 1)).join(", ");
+        let gateways = self.gateways.map(|gateway| format!("n{}", gateway % self.cluster.nodes + 1)).join(", ");
         let frugal = if self.is_frugal { "; its costs are judged" } else { "" };
         let program = ("program".into(), format!("{} steps, with sessions on {gateways}{frugal}", self.program.len()));
         [program].into_iter().chain(self.cluster.rows_of_cluster()).collect()

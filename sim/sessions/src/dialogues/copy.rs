@@ -76,6 +76,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     }
     let mut stored: Vec<Row> = Vec::new();
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         if stored.len() > 12 {
             client.set_up(&format!("DELETE FROM {table}"))?;
             stored.clear();

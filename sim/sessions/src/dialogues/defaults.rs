@@ -120,6 +120,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let mut dialogue =
         Dialogue { scene, settings, operator, role: "ann", stored: Values::new(), user, of_user: Values::new() };
     for _ in 0..steps {
+        if dialogue.scene.skips_turn() {
+            continue;
+        }
         dialogue.step()?;
     }
     dialogue.undo_bad_default()

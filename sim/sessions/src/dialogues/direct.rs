@@ -42,7 +42,8 @@ pub fn require(scene: &Scene, holds: bool, rule: &str, evidence: &dyn Debug) -> 
     if holds {
         return Ok(());
     }
-    Err(Wrong { message: format!("a rule is broken: {rule}"), evidence: vec![format!("{evidence:?}")] })
+    let evidence = vec![format!("expected: {rule}"), format!("found:    {evidence:?}")];
+    Err(Wrong { message: format!("it does not hold that {rule}"), evidence })
 }
 
 pub fn compare<T: Debug + PartialEq>(scene: &Scene, what: &str, found: &T, expected: &T) -> Result<(), Wrong> {

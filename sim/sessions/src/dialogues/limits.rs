@@ -92,6 +92,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let mut client = scene.connect(&[])?;
     // The statements have few variants, so more steps would repeat them.
     for _ in 0..usize::from(steps).min(LIMITS.len()) {
+        if scene.skips_turn() {
+            continue;
+        }
         let Limit { setting, query, within, beyond, state } = LIMITS[scene.below(LIMITS.len())];
         if let Some(setting) = setting {
             client.set_up(&format!("SET {setting}"))?;

@@ -53,6 +53,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
          INSERT INTO {table} VALUES (1, 0), (2, 0)"
     ))?;
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let (row, (mode, row_mode)) = (1 + scene.below(2), (scene.below(8), scene.below(4)));
         let (sql, mut held, mut held_row) = match scene.below(4) {
             0 => (format!("LOCK TABLE @ IN {} MODE", TABLE_MODES[mode].0), Some(mode), None),

@@ -49,6 +49,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         salts: BTreeMap::new(),
     };
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let user = model.names[scene.below(3)].clone();
         if scene.one_in(2) { model.change(scene, &user)? } else { model.attempt(scene, &user)? }
     }

@@ -105,6 +105,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     // The calls and rows of `SERIES`.
     let mut totals: BTreeMap<User, (usize, usize)> = BTreeMap::new();
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         while sessions.len() < 3 {
             sessions.push(connect(scene, &monitor)?);
         }

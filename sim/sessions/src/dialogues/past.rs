@@ -60,6 +60,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     // What the open transaction of the reader sees.
     let mut held = None;
     for _ in 0..usize::from(steps) * TURNS_PER_STEP {
+        if dialogue.scene.skips_turn() {
+            continue;
+        }
         let position = dialogue.scene.database.position();
         dialogue.oldest_kept = dialogue.oldest_kept.max(position.saturating_sub(history));
         match (dialogue.scene.below(24), &held) {

@@ -367,6 +367,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let prepare = parse("keys", &own(ALL_KEYS), &[]);
     client.expect(&[prepare, Frontend::Sync], &[Said::Ready(Status::Idle)])?;
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         superuser.set_up(&own(&model.change(scene)))?;
         // The plan of the prepared statement is from before the change.
         let expected = [keys(&model.found(&[Command::Select])), vec![Said::Ready(Status::Idle)]].concat();

@@ -100,6 +100,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     };
     let mut clients = [scene.connect(&[("user", "r0")])?, scene.connect(&[("user", "r1")])?];
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let statements = [scene.choose(&STATEMENTS), scene.choose(&STATEMENTS)];
         for _ in 0..CHANGES_PER_STEP {
             let object = scene.choose(&[statements[0].1, statements[0].1, statements[1].1, Table, Schema]);

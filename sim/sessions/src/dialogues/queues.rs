@@ -53,6 +53,9 @@ struct Model {
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let _knobs = Knobs::draw(scene, &KNOBS);
         let pool = draw_locks(scene);
         let owners = 2 + scene.below(OWNERS - 1);

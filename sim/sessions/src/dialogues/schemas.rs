@@ -25,6 +25,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     prelude(id).iter().try_for_each(|sql| client.set_up(sql))?;
     let (mut generator, mut committed) = (Generator::new(scene.id), Database::default());
     for _ in 0..usize::from(steps) * TRANSACTIONS {
+        if scene.skips_turn() {
+            continue;
+        }
         let (statements, commits) = generator.transaction(scene.dice.draw());
         let level = scene.choose(&["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]);
         client.set_up(&format!("BEGIN ISOLATION LEVEL {level}"))?;

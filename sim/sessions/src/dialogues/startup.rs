@@ -25,6 +25,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let _knobs = super::in_memory::move_by_chance(scene);
     // Each step is a whole connection.
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let mut client = scene.dial();
         if scene.one_in(3) {
             client.greet(if scene.one_in(2) { &Greeting::Tls } else { &Greeting::Gssapi }, &[])?;

@@ -70,6 +70,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
          CREATE INDEX by_parent# ON used# (parent)",
     )?;
     for step in 0..steps {
+        if dialogue.scene.skips_turn() {
+            continue;
+        }
         dialogue.step(step)?;
         match dialogue.scene.below(8) {
             0 => dialogue.check_counts()?,

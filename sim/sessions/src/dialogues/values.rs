@@ -65,6 +65,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let mut client = scene.connect(&[("client_encoding", encoding)])?;
     let mut samples = Vec::new();
     for _ in 0..steps {
+        if scene.skips_turn() {
+            continue;
+        }
         let (name, oid, values) = scene.choose(&TYPES);
         let text = Bytes::from(encoded(scene.choose(values), encoding));
         let text = Some(text).filter(|_| !scene.one_in(12));

@@ -6,8 +6,8 @@ use scenarios::{Scenario, When};
 
 use super::Shrinker;
 use crate::play::watch;
-use crate::run::film::{Event, What};
 use crate::universe::Watch;
+use sim_core::event::{Event, What};
 
 /// Removes the pauses of clients, lets everything happen sooner, and ends the clients' time sooner.
 pub(super) fn durations(shrinker: &mut Shrinker<'_>) {

@@ -14,11 +14,12 @@ Move:
 Look:
   where, events [COUNT]        the present event, and those around it
   nodes                        the role, the term and the log of each node
+  verdict, help, quit
+Look inside a node, for the system `cluster`:
   node N                       chooses the node for the commands below, which also take one: log n2
   log, locks, sessions, files  only a leader has locks
   SELECT ..., sql [N] QUERY    runs a query on a copy of the node's replica
-  serve [PORT]                 serves that copy to psql
-  verdict, help, quit";
+  serve [PORT]                 serves that copy to psql";
 
 const WORDS: [&str; 18] = [
     "goto", "next", "back", "step", "until", "where", "events", "nodes", "node", "log", "locks", "sessions", "files",

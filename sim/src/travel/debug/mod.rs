@@ -1,7 +1,7 @@
 //! The command `debug`: a debugger that also goes back in time.
 //!
-//! The trace is played once and filmed. The debugger's position is an event of that film, so to move costs nothing. A question
-//! about a node plays the run again up to that event.
+//! The trace is played once and filmed. The debugger's position is an event of that film, so to move costs nothing. That works for
+//! each system. The cluster also answers questions about the inside of a node, for which it plays the run again up to that event.
 
 mod command;
 mod serve;
@@ -17,7 +17,6 @@ use sim_core::command::print;
 
 use self::command::Command;
 use self::session::{Reply, Session};
-use crate::explain::recording::Recording;
 use crate::table;
 use sim_core::host::stacks;
 
@@ -53,7 +52,7 @@ fn debug(Arguments { path, command, script, json }: &Arguments) -> anyhow::Resul
             ("--command".to_owned(), Box::new(io::Cursor::new(lines.join("\n"))))
         }
     };
-    let mut session = Session::new(Recording::of(super::load(path)?));
+    let mut session = Session::new(super::load(path)?);
     if is_person {
         print(&format!("{}\n`help` lists the commands.\n", session.verdict()))?;
     }

@@ -1,5 +1,6 @@
 //! The state of the debugger: a moment of the run and a node. It does what the commands say.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::thread::JoinHandle;
 
@@ -12,14 +13,20 @@ use super::serve;
 use crate::explain::names::Names;
 use crate::explain::narrate::moment;
 use crate::explain::recording::Recording;
-use crate::run::film::What;
+use crate::travel::Loaded;
 use crate::universe::orrery::still::{self, Part};
+use sim_core::event::{Event, What};
+use sim_core::report::Report;
+use sim_core::{Played, Purpose};
 
 /// How many of the last entries of a log are shown.
 const SHOWN_ENTRIES: usize = 20;
 
 pub(super) struct Session {
-    recording: Recording,
+    film: Vec<Event>,
+    report: Report,
+    /// `None` for any other system.
+    cluster: Option<Recording>,
     names: Names,
     /// The place of the present event in the film.
     place: usize,
@@ -56,20 +63,70 @@ impl fmt::Display for Shown {
 
 impl Session {
     /// Begins at the failure, or else at the start.
-    pub fn new(recording: Recording) -> Self {
-        let names = Names::new(&recording.footage.film, &recording.footage.record.told());
-        let place = recording.place_of_failure().unwrap_or(0);
-        let blamed = recording.report.outcome.finding().and_then(|finding| finding.node);
-        let node = blamed.or_else(|| recording.look(place, still::furthest).ok()?).unwrap_or(1);
-        Self { place, recording, names, node, replica: None, servers: Vec::new() }
+    pub fn new(trace: Loaded) -> Self {
+        let (film, report, cluster) = match trace {
+            Loaded::Cluster(scenario) => {
+                let recording = Recording::of(*scenario);
+                (recording.footage.film.clone(), recording.report.clone().without_remarks(), Some(recording))
+            }
+            Loaded::Other(universe) => {
+                let Played { mut story, report, .. } = universe.play_for(Purpose::Story);
+                let (n, at_ns) = story.last().map_or((0, 0), |last| (last.n, last.at_ns));
+                let end = report
+                    .outcome
+                    .finding()
+                    .map_or(What::note("the run ends"), |it| What::Violation { text: it.message.clone() });
+                story.push(Event { n, at_ns, node: None, what: end });
+                (story, report.without_remarks(), None)
+            }
+        };
+        let names = cluster.as_ref().map(|it| Names::new(&film, &it.footage.record.told())).unwrap_or_default();
+        let mut session = Self { film, report, cluster, names, place: 0, node: 1, replica: None, servers: Vec::new() };
+        session.place = session.place_of_failure().unwrap_or(0);
+        let blamed = session.report.outcome.finding().and_then(|finding| finding.node);
+        let furthest = || session.cluster.as_ref()?.look(session.place, still::furthest).ok()?;
+        session.node = blamed.or_else(furthest).unwrap_or(1);
+        session
+    }
+
+    fn place_of_failure(&self) -> Option<usize> {
+        self.cluster
+            .as_ref()
+            .map_or_else(|| self.report.outcome.finding().map(|_| self.film.len() - 1), Recording::place_of_failure)
+    }
+
+    fn recording(&self) -> Result<&Recording, String> {
+        let refusal = "only the system `cluster` can look inside a node: try `nodes`, `events` or `back until WORDS`";
+        self.cluster.as_ref().ok_or_else(|| refusal.to_owned())
+    }
+
+    /// What the events so far tell of each node.
+    fn nodes(&self) -> Rows {
+        let mut nodes: BTreeMap<u8, [String; 6]> = BTreeMap::new();
+        for Event { node, what, .. } in &self.film[..=self.place] {
+            let Some(node) = *node else { continue };
+            let [name, role, known_term, log @ ..] = nodes.entry(node).or_default();
+            *name = format!("n{node}");
+            match what {
+                What::Starts { life } => *role = format!("runs, life {life}"),
+                What::Stops { .. } => *role = "down".into(),
+                What::Role { role: new, term } => (*role, *known_term) = (new.clone(), term.to_string()),
+                What::Log { last, commit, applied, .. } => *log = [last, commit, applied].map(u64::to_string),
+                _ => {}
+            }
+        }
+        let mut rows = Rows::default();
+        rows.columns = ["node", "role", "term", "last", "commit", "applied"].map(String::from).into();
+        rows.rows = nodes.into_values().map(|row| row.map(Some).into()).collect();
+        rows
     }
 
     pub fn prompt(&self) -> String {
-        format!("{} n{}> ", moment(self.recording.footage.film[self.place].at_ns), self.node)
+        format!("{} n{}> ", moment(self.film[self.place].at_ns), self.node)
     }
 
     pub fn verdict(&self) -> String {
-        let report = &self.recording.report;
+        let report = &self.report;
         let message = report.outcome.finding().map_or(String::new(), |finding| format!("\n{}", finding.message));
         format!("{} digest={}{message}", report.outcome.line(report.seed), report.digest)
     }
@@ -83,7 +140,7 @@ impl Session {
             Command::Until { is_back, condition: Condition::Query(sql) } => {
                 let place = self.watch(is_back, sql)?;
                 // The other nodes do not have that commit yet.
-                self.node = self.recording.look(place, still::furthest)?.unwrap_or(self.node);
+                self.node = self.recording()?.look(place, still::furthest)?.unwrap_or(self.node);
                 place
             }
             Command::Quit => return Ok(None),
@@ -94,9 +151,16 @@ impl Session {
     }
 
     fn answer(&mut self, question: &Command<'_>) -> Result<Reply, String> {
-        let (recording, place) = (&self.recording, self.place);
+        let place = self.place;
+        match *question {
+            Command::Events(count) => return Ok(self.events(count)),
+            Command::Nodes if self.cluster.is_none() => return Ok(Reply::Table(self.nodes())),
+            Command::Verdict => return Ok(Reply::Text(self.verdict())),
+            Command::Help => return Ok(Reply::Text(HELP.to_owned())),
+            _ => self.recording()?,
+        };
+        let recording = self.cluster.as_ref().expect("the other systems were refused");
         Ok(match *question {
-            Command::Events(count) => self.events(count),
             Command::Nodes => Reply::Table(recording.look(place, still::nodes)?),
             Command::Choose(node) => {
                 self.node = self.checked(Some(node))?;
@@ -134,8 +198,7 @@ impl Session {
                 self.servers.push(server);
                 Reply::Text(format!("n{} at {}: psql -h 127.0.0.1 -p {port}", self.node, moment(at_ns)))
             }
-            Command::Verdict => Reply::Text(self.verdict()),
-            _ => Reply::Text(HELP.to_owned()),
+            _ => unreachable!("`obey` has done the moves"),
         })
     }
 
@@ -148,14 +211,14 @@ impl Session {
     }
 
     fn checked(&self, node: Option<u8>) -> Result<u8, String> {
-        match (node.unwrap_or(self.node), self.recording.scenario.nodes) {
+        match (node.unwrap_or(self.node), self.recording()?.scenario.nodes) {
             (node, most) if (1..=most).contains(&node) => Ok(node),
             (node, most) => Err(format!("there is no node {node}: choose one from 1 to {most}")),
         }
     }
 
     fn shown(&self, place: usize) -> Shown {
-        let event = self.names.event(&self.recording.footage.film[place]);
+        let event = self.names.event(&self.film[place]);
         Shown {
             event: event.n,
             at_ns: event.at_ns,
@@ -166,33 +229,28 @@ impl Session {
     }
 
     fn events(&self, around: usize) -> Reply {
-        let last = self.place.saturating_add(around).min(self.recording.footage.film.len() - 1);
+        let last = self.place.saturating_add(around).min(self.film.len() - 1);
         Reply::Events((self.place.saturating_sub(around)..=last).map(|place| self.shown(place)).collect())
     }
 
     fn find(&self, goal: &Goal) -> Result<usize, String> {
         match *goal {
-            Goal::Time(at_ns) => Ok(self.recording.place_at(at_ns)),
-            Goal::Event(n) => Ok(self.recording.footage.film.partition_point(|event| event.n <= n).saturating_sub(1)),
-            Goal::Failure => self.recording.place_of_failure().ok_or_else(|| "the run has passed".to_owned()),
+            Goal::Time(at_ns) => Ok(self.film.partition_point(|event| event.at_ns <= at_ns).saturating_sub(1)),
+            Goal::Event(n) => Ok(self.film.partition_point(|event| event.n <= n).saturating_sub(1)),
+            Goal::Failure => self.place_of_failure().ok_or_else(|| "the run has passed".to_owned()),
         }
     }
 
     /// The places after the present one, or those before it with the nearest first.
     fn ahead(&self, is_back: bool) -> Box<dyn Iterator<Item = usize>> {
-        if is_back {
-            Box::new((0..self.place).rev())
-        } else {
-            Box::new(self.place + 1..self.recording.footage.film.len())
-        }
+        if is_back { Box::new((0..self.place).rev()) } else { Box::new(self.place + 1..self.film.len()) }
     }
 
     fn moved(&self, by: i64, is_notable: bool) -> usize {
         let is_routine = |what: &What| {
             matches!(what, What::Message { .. } | What::Arrives { .. } | What::Log { .. } | What::Probe { .. })
         };
-        let places =
-            self.ahead(by < 0).filter(|&place| !is_notable || !is_routine(&self.recording.footage.film[place].what));
+        let places = self.ahead(by < 0).filter(|&place| !is_notable || !is_routine(&self.film[place].what));
         places.take(by.unsigned_abs() as usize).last().unwrap_or(self.place)
     }
 
@@ -215,7 +273,7 @@ impl Session {
 
     /// Finds the nearest commit after which a query returns rows, though it returned none before.
     fn watch(&self, is_back: bool, sql: &str) -> Result<usize, String> {
-        let Recording { scenario, footage, .. } = &self.recording;
+        let recording @ Recording { scenario, footage, .. } = self.recording()?;
         let (mut replica, mut found, mut has_run, mut error) = (Replica::of(scenario), None, false, None);
         // The query fails as long as its tables do not exist.
         let mut has_rows = |replica: &Replica, at_ns| {
@@ -225,7 +283,7 @@ impl Session {
         };
         let mut had_rows = has_rows(&replica, 0);
         for logged in &footage.log {
-            let place = self.recording.place_at(logged.at_ns);
+            let place = recording.place_at(logged.at_ns);
             if if is_back { place >= self.place } else { found.is_some() } {
                 break;
             }

@@ -1,6 +1,6 @@
 //! The command `live`: a page that plays a universe, and whose visitor changes its future.
 //!
-//! The page is the [report](crate::explain::html) of a whole run, with a curtain over what has not happened yet. What the visitor
+//! The page is the [report](sim_core::page) of a whole run, with a curtain over what has not happened yet. What the visitor
 //! does becomes a fault at the present time, and the run is played again with it. Its past stays the same, because a run repeats
 //! exactly. So the state of this server is only a scenario, and it can be saved as a trace at any time.
 
@@ -20,10 +20,11 @@ use sim_core::{System as _, program};
 
 use self::http::{Asked, Page, Server};
 use crate::explain::narrate::moment;
+use crate::explain::post_mortem;
 use crate::explain::recording::Recording;
-use crate::explain::{html, post_mortem};
 use crate::systems::{Cluster, cluster_overrides, other_system};
 use sim_core::host::stacks;
+use sim_core::page as html;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -78,7 +79,7 @@ pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> any
         "the live view shows a cluster: leave out --system"
     );
     let scenario = match trace {
-        Some(path) => super::load(path)?,
+        Some(path) => super::load_cluster(path)?,
         None => draw(*seed, overrides)?,
     };
     let server = Server::bind(port.unwrap_or(0))?;

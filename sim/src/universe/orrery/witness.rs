@@ -13,9 +13,9 @@ use super::ledger::{self, Ledger};
 use super::node::OrreryNode;
 use super::{LOG, Packet};
 use crate::hardware::network::Address;
-use crate::run::film::What;
 use crate::universe::turn::{Input, Output};
 use crate::universe::{Slot, now_ns};
+use sim_core::event::What;
 
 pub struct OrreryWitness {
     ledger: Ledger,

@@ -9,10 +9,11 @@ use commands::Progress;
 use engine_base::probe::Probe;
 use serde::{Deserialize, Serialize};
 use sim_core::command::{Adapter, Subjects};
+use sim_core::event::{Event, What};
 use sim_core::report::{Counts, Report};
 use sim_core::shrink::{Shrinker, Size};
 use sim_core::verdict::{self, Finding};
-use sim_core::{Description, Note, Played, Purpose, System};
+use sim_core::{Description, Played, Purpose, System};
 use sim_hardware::faults::{FaultName, names};
 
 use super::job::Job;
@@ -184,10 +185,11 @@ impl<const IS_CRASH: bool> System for Supervised<IS_CRASH> {
                 Report { outcome: verdict::Verdict::GaveUp(finding), ..Report::new(scenario.seed, Self::NAME) }
             }
         };
-        let note = |found: &Finding| Note {
+        let note = |found: &Finding| Event {
+            n: found.event,
             at_ns: found.time_us.saturating_mul(1_000),
-            event: found.event,
-            text: found.message.clone(),
+            node: None,
+            what: What::Violation { text: found.message.clone() },
         };
         let mut played = Played::from(report);
         played.log = log;

@@ -256,6 +256,7 @@ impl Run {
                 }
                 let position = at / (14 * MS);
                 operations.push(Operation {
+                    label: None,
                     id,
                     client,
                     name: text(name),
@@ -378,6 +379,7 @@ pub fn invented(seed: u64, events: usize) -> Report {
         ("-", "4.655 000 s  n4 is leader in term 3"),
     ];
     Report {
+        is_in_steps: false,
         change: None,
         gaps: Vec::new(),
         odds: None,

@@ -7,7 +7,8 @@ mod invented;
 use std::path::PathBuf;
 
 use serde_json::Value;
-use sim::explain::html::{Comparison, Decisive, Edge, Event, Fate, Operation, Report, Sentence, What, render};
+use sim_core::event::{Event, Sentence, What};
+use sim_core::page::{Comparison, Decisive, Edge, Fate, Operation, Report, render};
 
 use self::browser::measured;
 use self::invented::{hostile, invented, passing};

@@ -284,7 +284,7 @@ fn failures_come_as_workflow_commands_and_a_job_summary() {
     assert!(commands[0].contains(&format!(" seed={seed}::FAIL vacuous/vacuity/no-")), "{commands:?}");
     assert!(commands[0].contains("%0Areplay: cargo run"), "{commands:?}");
     let summary = place.read("summary.md");
-    let head = format!("what was there\n### ❌ Sweep: {failed} of 40 universes failed\n");
+    let head = format!("what was there\n### ❌ Sweep: 0 of 40 universes failed, {failed} tested too little\n");
     assert!(summary.starts_with(&head), "{summary}");
     assert_eq!(summary.matches("<details>").count(), failed);
     place.sweep(0, QUIET, &["--seeds", "0..3", "--github-summary", "summary.md"]);

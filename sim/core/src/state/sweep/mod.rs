@@ -222,8 +222,7 @@ fn explain(directory: &mut Directory, plan: &Plan, ask: Ask<'_>) -> anyhow::Resu
             directory.save()?;
         }
         commands::note!("group {id}: writing its report");
-        // The directory will be merged and moved, so the command is one to run within it.
-        let replay = format!("{} replay {}", program::command(), trace_name(&id));
+        let replay = program::command_for("replay", directory.path.join(trace_name(&id)));
         match ask(&Request::Page { trace, replay })? {
             Reply::Page(html) => directory.write(&report_name(&id), html.as_bytes())?,
             Reply::Refused(why) => commands::note!("warning: group {id} gets no report, because {why}"),

@@ -105,6 +105,7 @@ struct Dialogue<'s> {
 
 pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
     for done in (0..steps).step_by(focus.steps_per_round().into()) {
+        scene.begin_group();
         let steps = focus.steps_per_round().min(steps - done);
         scene.node = None;
         match scene.below(24) {
@@ -149,6 +150,9 @@ fn converse(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
     let mut dialogue =
         Dialogue { scene, focus, domain, session_number, committed: Rc::new(tables), runs_once: false, sessions };
     for _ in 0..usize::from(steps) * focus.statements_per_step() {
+        if dialogue.scene.skips_turn() {
+            continue;
+        }
         dialogue.try_statement()?;
     }
     dialogue.sessions.into_iter().try_for_each(|session| session.client.hang_up())

@@ -47,6 +47,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let mut dialogue = Dialogue { scene, client, rival, generator, has_triggers };
     dialogue.expect_rows(&setup.join("; "), Vec::new())?;
     for _ in 0..usize::from(steps) * TRANSACTIONS_PER_STEP {
+        if dialogue.scene.skips_turn() {
+            continue;
+        }
         model = dialogue.transaction(&model)?.unwrap_or(model);
         // With triggers, all writes conflict in `@sum`.
         if !has_triggers {

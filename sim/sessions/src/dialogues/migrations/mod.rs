@@ -136,6 +136,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     dialogue.build()?;
     for step in 1..=steps {
         for _ in 0..ROUNDS_PER_STEP {
+            if dialogue.scene.skips_turn() {
+                continue;
+            }
             match dialogue.scene.below(16) {
                 0..3 => dialogue.transaction()?,
                 3..7 if !takes_locks => dialogue.race()?,
@@ -144,6 +147,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
                 _ => dialogue.single_change()?,
             }
         }
+        dialogue.scene.begin_group();
         dialogue.refill()?;
         dialogue.near_misses()?;
         if step.is_multiple_of(STEPS_PER_TWIN) || step == steps {

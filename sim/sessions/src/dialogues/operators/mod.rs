@@ -117,7 +117,7 @@ struct Comparison<'s> {
 /// Each step has new databases.
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     let _knobs = Knobs::draw(scene, &PLAIN_KNOBS);
-    (0..steps).try_for_each(|_| Comparison::new(scene).run())
+    (0..steps).try_for_each(|_| if scene.skips_turn() { Ok(()) } else { Comparison::new(scene).run() })
 }
 
 impl<'s> Comparison<'s> {

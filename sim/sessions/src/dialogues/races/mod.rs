@@ -59,6 +59,9 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         bystander.set_up(&race.named(&schema.add_sql(object)))?;
     }
     for _ in 0..usize::from(steps) * TURNS_PER_STEP {
+        if race.scene.skips_turn() {
+            continue;
+        }
         let before = race.latest.clone();
         let chosen = race.scene.below(sessions.len());
         let (client, open) = &mut sessions[chosen];

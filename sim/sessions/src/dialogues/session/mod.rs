@@ -63,8 +63,10 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Option<Feature>) -> Result<(), 
     let model = Model::new(sessions, node.borrow().position());
     let mut dialogue = Dialogue { scene, model, clients, observer, observed_writes: 0 };
     for shape in Shape::CYCLE.into_iter().cycle().take(steps.into()) {
+        dialogue.scene.begin_group();
         let mix = Mix::draw(dialogue.scene, focus, shape);
-        (0..BATCHES_PER_STEP).try_for_each(|_| dialogue.take_turn(&mix))?;
+        (0..BATCHES_PER_STEP)
+            .try_for_each(|_| if dialogue.scene.skips_turn() { Ok(()) } else { dialogue.take_turn(&mix) })?;
     }
     dialogue.end()
 }

@@ -116,6 +116,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 }
 
 fn play_round(scene: &mut Scene) -> Checked {
+    scene.begin_group();
     let _knobs = Knobs::draw(scene, &KNOBS);
     let store = Latch::new(Store::new(AnyStorage::in_memory())?);
     let turns = Swarm::draw(&mut scene.dice, &FIXED, &VARIED);
@@ -136,6 +137,9 @@ fn play_round(scene: &mut Scene) -> Checked {
     };
     round.commit_blindly(first_writes)?;
     for _ in 0..TURNS_PER_STEP {
+        if round.scene.skips_turn() {
+            continue;
+        }
         let (turn, number) = (turns.choose(&mut round.scene.dice), round.scene.below(transactions));
         round.take_turn(turn, number)?;
         round.continue_stage()?;

@@ -80,8 +80,12 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     dialogue.set_up(&setup.join("; "))?;
     (0..triggers).rev().try_for_each(|number| dialogue.change_trigger(number))?;
     for _ in 0..steps {
+        dialogue.scene.begin_group();
         dialogue.control_transaction()?;
         for _ in 0..STATEMENTS_PER_STEP {
+            if dialogue.scene.skips_turn() {
+                continue;
+            }
             if dialogue.scene.one_in(program_odds) { dialogue.call()? } else { dialogue.write()? }
         }
         if dialogue.scene.one_in(8) {

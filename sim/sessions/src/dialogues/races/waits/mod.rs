@@ -105,6 +105,7 @@ enum Play {
 }
 
 fn play_round(scene: &mut Scene, play: Play) -> Result<(), Wrong> {
+    scene.begin_group();
     let may_escalate = play != Play::Loads && scene.one_in(5);
     let _knobs = Knobs::draw(scene, &KNOBS);
     let _escalation = Knobs::draw(scene, &[("locks.large_statement", &[if may_escalate { 0 } else { 1_000 }])]);
@@ -155,6 +156,9 @@ fn play_round(scene: &mut Scene, play: Play) -> Result<(), Wrong> {
         return round.outwait_snapshots(turns);
     }
     for _ in 0..turns {
+        if round.scene.skips_turn() {
+            continue;
+        }
         while round.network == Network::Calm && round.sessions.len() < clients {
             let session = round.connect();
             round.sessions.insert(session.client, session);

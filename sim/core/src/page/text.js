@@ -24,17 +24,17 @@ function fillHead() {
     if (run.checker) fact('found by', run.checker);
     fact(
       'at',
-      `${clock(run.found_ns)} s, event ${grouped(run.found_event)}${run.found_node ? `, on n${run.found_node}` : ''}`,
+      `${instant(run.found_ns)}, event ${grouped(run.found_event)}${run.found_node ? `, on n${run.found_node}` : ''}`,
       toViolation,
     );
   }
-  if (run.passed) fact('length', `${clock(END, 3)} s`);
+  if (run.passed) fact('length', instant(END, 3));
   fact('revision', run.revision);
   const decisive = element('decisive');
   decisive.hidden = !run.decisive || run.class === 'rule';
   if (run.decisive) {
     const { at_ns: at, text } = run.decisive;
-    decisive.append(make('b', '', `Decisive: ${clock(at)} s`), make('span', '', text));
+    decisive.append(make('b', '', `Decisive: ${instant(at)}`), make('span', '', text));
     pressable(decisive, toDecisive);
   }
   element('replay').title = run.verdict_line;
@@ -89,7 +89,7 @@ function fillEvidence() {
 }
 
 function blamedLine(operation) {
-  const times = `${clock(operation.invoke_ns, 3)}${operation.complete_ns === null ? ' s …' : `–${clock(operation.complete_ns, 3)} s`}`;
+  const times = operation.complete_ns === null ? `${instant(operation.invoke_ns, 3)} …` : run.is_in_steps ? instant(operation.complete_ns) : `${clock(operation.invoke_ns, 3)}–${instant(operation.complete_ns, 3)}`;
   const line = make(
     'li',
     'link',
@@ -181,7 +181,7 @@ function drawnTable() {
 
 function comparison() {
   const { what, lines, fates, passed_over: over, first_difference_event: n, first_difference_ns: at } = run.passing;
-  const go = make('button', 'textual', `event ${grouped(n)} at ${clock(at)} s`);
+  const go = make('button', 'textual', `event ${grouped(n)} at ${instant(at)}`);
   go.type = 'button';
   go.addEventListener('click', () => jump(at, { i: sentenceIndex({ event: n, at_ns: at }) }));
   const before = over ? `, after ${grouped(over)} less relevant difference${over > 1 ? 's' : ''}` : '';

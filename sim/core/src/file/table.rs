@@ -7,9 +7,7 @@ use sim_hardware::faults::{Error as FaultError, Selection};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::faults;
-pub use super::source::Flaw;
-use super::source::{Mistake, Source};
+use super::{Flaw, Mistake, Source, parse_duration};
 
 /// Decodes and parses the file at `path`, and hands its top table to `read`.
 pub fn read<T>(
@@ -25,19 +23,41 @@ pub fn read<T>(
         .map_err(|flaw| source.mistake(flaw))
 }
 
+/// Reads the keys of one table from a line like `at = "2s", crash = 1`. `origin` names the line in a mistake.
+pub fn read_line<T>(origin: &str, line: &str, read: impl FnOnce(Item<'_>) -> Result<T, Flaw>) -> Result<T, Mistake> {
+    const OPENING: &str = "fault = { ";
+    let text = format!("{OPENING}{line} }}");
+    let parse = || {
+        let document = DeTable::parse(&text).map_err(|error| syntax_error(&error))?;
+        let values: Vec<_> = document.get_ref().values().collect();
+        let [value] = values[..] else { return Err(Flaw::new(0, "this is no single fault", "write it in one line")) };
+        read(Item { key: "fault", value, top: &[] })
+    };
+    let source = Source::of_text(origin, line);
+    parse().map_err(|flaw| source.mistake(Flaw { at: flaw.at.saturating_sub(OPENING.len()), ..flaw }))
+}
+
 /// The keys at the top of a file, as far as it can be parsed.
 pub fn top_keys(content: &[u8]) -> Vec<String> {
     let Ok(source) = Source::of_file("", content) else { return Vec::new() };
     DeTable::parse_recoverable(&source.text).0.get_ref().keys().map(|key| key.get_ref().to_string()).collect()
 }
 
+/// The text that a key at the top of a file has, as far as the file can be parsed.
+pub fn top_text(content: &[u8], key: &str) -> Option<String> {
+    let source = Source::of_file("", content).ok()?;
+    let document = DeTable::parse_recoverable(&source.text).0;
+    let (_, value) = document.get_ref().iter().find(|(name, _)| name.get_ref() == key)?;
+    value.get_ref().as_str().map(str::to_owned)
+}
+
 /// A value of TOML with its key and its place.
 #[derive(Clone, Copy)]
 pub struct Item<'a> {
     pub key: &'a str,
-    pub(super) value: &'a Spanned<DeValue<'a>>,
+    pub value: &'a Spanned<DeValue<'a>>,
     /// The keys that belong to the top of the file.
-    pub(super) top: &'a [&'a str],
+    pub top: &'a [&'a str],
 }
 
 /// A table of TOML whose keys are all known.
@@ -46,7 +66,7 @@ pub struct Table<'a> {
     pub items: BTreeMap<&'a str, Item<'a>>,
 }
 
-pub(super) fn syntax_error(error: &toml::de::Error) -> Flaw {
+pub fn syntax_error(error: &toml::de::Error) -> Flaw {
     let suggestion = match error.message() {
         message if message.contains("escape") => "put a text with backslashes between ''' and '''",
         message if message.contains("duplicate") => "give each key once, and begin each entry of a list like [[fault]]",
@@ -56,7 +76,7 @@ pub(super) fn syntax_error(error: &toml::de::Error) -> Flaw {
 }
 
 impl<'a> Table<'a> {
-    pub(super) fn new(at: usize, table: &'a DeTable<'a>, known: &[&str], top: &'a [&'a str]) -> Result<Self, Flaw> {
+    pub fn new(at: usize, table: &'a DeTable<'a>, known: &[&str], top: &'a [&'a str]) -> Result<Self, Flaw> {
         let mut items = BTreeMap::new();
         for (spanned, value) in table {
             let key: &str = spanned.get_ref();
@@ -70,6 +90,15 @@ impl<'a> Table<'a> {
             items.insert(key, Item { key, value, top });
         }
         Ok(Self { at, items })
+    }
+
+    /// The entries of a list like `[[fault]]`, which may be missing.
+    pub fn all(&self, key: &str) -> Vec<Item<'a>> {
+        self.items.get(key).map(|item| item.list()).unwrap_or_default()
+    }
+
+    pub fn flag(&self, key: &str) -> Result<bool, Flaw> {
+        Ok(self.get(key, Item::boolean)?.unwrap_or(false))
     }
 
     pub fn get<T>(&self, key: &str, read: impl FnOnce(Item<'a>) -> Result<T, Flaw>) -> Result<Option<T>, Flaw> {
@@ -94,7 +123,7 @@ impl<'a> Table<'a> {
 }
 
 impl<'a> Item<'a> {
-    pub(super) fn span(self) -> Range<usize> {
+    pub fn span(self) -> Range<usize> {
         self.value.span()
     }
 
@@ -130,7 +159,7 @@ impl<'a> Item<'a> {
         self.value.get_ref().as_str().ok_or_else(|| self.needs("a text in quotes"))
     }
 
-    pub(super) fn boolean(self) -> Result<bool, Flaw> {
+    pub fn boolean(self) -> Result<bool, Flaw> {
         self.value.get_ref().as_bool().ok_or_else(|| self.needs("true or false"))
     }
 
@@ -143,7 +172,7 @@ impl<'a> Item<'a> {
     /// In microseconds.
     pub fn duration(self, range: RangeInclusive<u64>) -> Result<u64, Flaw> {
         let text = self.text().map_err(|_| self.needs("a time in quotes, like \"2s\" or \"150ms\""))?;
-        faults::parse_duration(text, range)
+        parse_duration(text, range)
             .map_err(|wanted| self.flaw(format!("`{}` cannot be {}", self.key, super::quoted(text)), wanted))
     }
 

@@ -41,7 +41,7 @@ function drawOver() {
   pen.fillStyle = colour.cursor;
   pen.fillRect(x - 0.5, AXIS - 3, 1.5, sheet.bottom - AXIS + 3);
   pen.font = `600 11px ${SANS}`;
-  const text = `${clock(cursor.t)} s`;
+  const text = instant(cursor.t);
   const width = pen.measureText(text).width + 12;
   const left = Math.max(GUTTER, Math.min(sheet.width - width - 2, x - width / 2));
   const top = sheet.scroll;
@@ -179,6 +179,9 @@ function standing(state) {
   return state.paused ? `paused (${state.role})` : state.role;
 }
 
+document.body.classList.toggle('roleless', !hasRoles);
+document.body.classList.toggle('logless', entries.size === 0);
+
 function fillNodes() {
   for (const { node, row, cells } of rows) {
     const state = stateAt(node, cursor.i);
@@ -233,7 +236,7 @@ function faultLine(fault) {
 function operationLine(operation) {
   return [
     operation.blamed ? 'bad' : operation.outcome,
-    `T${operation.id}`,
+    nameOf(operation),
     `c${operation.client} ${operation.name}  ${operation.text}`,
     () => jumpToOperation(operation),
   ];
@@ -275,7 +278,7 @@ function eventLines() {
 
 /** Shows the state at the cursor in the panel. */
 function drawPanel() {
-  write(element('clock'), `${clock(cursor.t)} s`);
+  write(element('clock'), instant(cursor.t));
   const event = events[cursor.i];
   write(
     element('at'),

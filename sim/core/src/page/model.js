@@ -27,11 +27,14 @@ const END = [events, operations].reduce(
   Math.max(run.end_ns, run.found_ns, 1),
 );
 
+/** Whether the nodes have roles and logs. A single machine, or a program of the user, only runs or is down. */
+const hasRoles = events.some((event) => event.what === 'role');
+
 /** Returns the fields of a node's state that an event changes, or null if it changes none. */
 function change(event) {
   switch (event.what) {
     case 'starts':
-      return { up: true, paused: false, role: 'starting', life: event.life };
+      return { up: true, paused: false, role: hasRoles ? 'starting' : 'running', life: event.life };
     case 'stops':
       return { up: false, paused: false, role: 'down' };
     case 'role':
@@ -260,6 +263,11 @@ function describe(event) {
       return `${node} resumes`;
     case 'peace':
       return 'the faults have stopped';
+    case 'unrest':
+      return 'the faults begin';
+    case 'request':
+    case 'answer':
+      return `c${event.client} ${event.text}`;
     case 'fault':
       return `${event.kind}${event.text ? `: ${event.text}` : ''}`;
     case 'disk':
@@ -275,8 +283,11 @@ function describe(event) {
   }
 }
 
+/** Returns the short name of an operation, like `T12`. */
+const nameOf = (operation) => operation.label ?? `T${operation.id}`;
+
 /** Returns the name of an operation, which is the same everywhere on the page. */
-const called = (operation) => `T${operation.id} c${operation.client} ${operation.name}`;
+const called = (operation) => `${nameOf(operation)} c${operation.client} ${operation.name}`;
 
 /** Whether a text names an operation. */
 const mentions = (text, id) => new RegExp(`(^|[^\\p{L}\\p{N}])T${id}(?!\\d)`, 'u').test(text);

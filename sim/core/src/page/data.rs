@@ -5,9 +5,18 @@
 
 use serde::{Serialize, Serializer};
 
-use crate::explain::narrate::{Decisive, Sentence};
-use crate::explain::odds::Odds;
-use crate::run::film::Event;
+use crate::event::{Event, Sentence};
+use crate::odds::Odds;
+
+/// The moment at which the run went wrong, as far as it is known.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Decisive {
+    pub at_ns: u64,
+    /// The [number](Event::n) of the event.
+    pub event: u64,
+    /// What happened.
+    pub text: String,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Report {
@@ -52,6 +61,8 @@ pub struct Report {
     /// The ids of the clients, in the order of their lanes.
     pub clients: Vec<u32>,
     pub end_ns: u64,
+    /// Whether the run has no time. Each event is then a step, and has the number of that step as its milliseconds.
+    pub is_in_steps: bool,
     /// The beginning and the name of each phase, in order of time.
     pub phases: Vec<(u64, String)>,
     /// In order of time.
@@ -78,6 +89,8 @@ pub struct Edge {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Operation {
     pub id: u64,
+    /// Its name on the page, unless that is `T` and its id.
+    pub label: Option<String>,
     pub client: u32,
     /// The kind of operation, like `transfer`.
     pub name: String,

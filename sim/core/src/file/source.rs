@@ -6,10 +6,9 @@
 use std::fmt;
 
 use commands::text::{self, Malformed};
-use engine::sql;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-pub use sim_hardware::spelling::suggest;
+use sim_hardware::spelling::suggest;
 
 /// How many characters of a long line a mistake shows on either side of its column.
 const AROUND: usize = 60;
@@ -17,7 +16,7 @@ const AROUND: usize = 60;
 /// A text, and where it begins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Source {
+pub struct Source {
     /// Only for messages: the file is never read again.
     pub file: String,
     /// From 1, like the column.
@@ -61,19 +60,6 @@ impl Flaw {
     pub fn unknown<'a>(at: usize, what: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> Self {
         Self::new(at, format!("there is no {what} `{name}`"), suggest(name, known))
     }
-
-    /// An error of the statement `sql`, which begins at the byte `at`.
-    pub(crate) fn of_sql(at: usize, sql: &str, error: &sql::Error) -> Self {
-        let within = error.position.map_or_else(|| first_word(sql), |position| offset_of(sql, position));
-        let detail = error.field(sql::Field::Context).or(error.field(sql::Field::Detail));
-        let detail = detail.map_or(String::new(), |detail| format!(" ({detail})"));
-        let otherwise = || {
-            "correct the statement, or add --on postgres if it is SQL that Orrery lacks (docs/database/limits.md)"
-                .to_owned()
-        };
-        let message = format!("error {}: {}{detail}", error.state.code(), error.message);
-        Self::new(at + within, message, error.hint.clone().unwrap_or_else(otherwise))
-    }
 }
 
 /// A user's text in quotes, as it was typed. `{:?}` would also escape combining marks, which scripts like Thai need.
@@ -87,21 +73,6 @@ pub fn quoted(text: &str) -> String {
         }
     }
     quoted + "\""
-}
-
-/// The offset of the first line that is neither empty nor a comment.
-pub(crate) fn first_word(sql: &str) -> usize {
-    let mut rest = sql.trim_start();
-    while rest.starts_with("--") {
-        rest = rest.split_once('\n').map_or("", |(_, rest)| rest).trim_start();
-    }
-    sql.len() - rest.len()
-}
-
-/// The offset of a line and a column, which both count from 1.
-fn offset_of(text: &str, (line, column): (u64, u64)) -> usize {
-    let start: usize = text.split_inclusive('\n').take(line.saturating_sub(1) as usize).map(str::len).sum();
-    start + text[start..].chars().take(column.saturating_sub(1) as usize).map(char::len_utf8).sum::<usize>()
 }
 
 impl Source {

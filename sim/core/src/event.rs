@@ -1,17 +1,13 @@
-//! The film of a run: every event in order, as data for people.
+//! The events of a run, as data for people. All systems record the same kinds.
 //!
-//! Runs are only filmed on request. A film has all events that the digest covers, and more. So if two runs have
-//! different digests, their films differ somewhere, and the first difference shows where the runs part. A film file has
-//! JSON lines: a header with the format, and then one event in each line.
+//! Events are recorded only on request. `show`, the [page](crate::page), `debug`, `whatif`, `film` and `diff` read them. They include
+//! all that the digest covers, so two runs with different digests differ in some event.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The version of the film format. Format 2 has a note in place of [`What::Peace`].
-pub const FORMAT: u32 = 3;
-/// The oldest format that can be read.
-pub(crate) const OLDEST_FORMAT: u32 = 2;
+use crate::report::moment;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
@@ -27,7 +23,8 @@ pub struct Event {
 
 impl Event {
     /// A copy without texts and other parts that the digest does not cover, for the comparison of runs.
-    pub(crate) fn without_words(&self) -> Self {
+    #[must_use]
+    pub fn without_words(&self) -> Self {
         let mut event = self.clone();
         match &mut event.what {
             What::Message { text, fate, .. } => {
@@ -167,11 +164,61 @@ pub enum What {
         /// The rule, and how it was broken.
         text: String,
     },
+    /// From now on, faults can happen. The times of a directed test count from here.
+    Unrest,
+    /// A client, a session or a thread begins an operation. The event's node is the one that it asks.
+    Request {
+        client: u32,
+        /// Like `sends BEGIN`.
+        text: String,
+    },
+    /// An operation ends.
+    Answer {
+        client: u32,
+        outcome: Outcome,
+        /// Like `gets UPDATE 1`.
+        text: String,
+        /// When it began, if no [`What::Request`] has said so.
+        since_ns: Option<u64>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    Ok,
+    /// It certainly had no effect.
+    Failed,
+    /// It may have had an effect.
+    Unknown,
 }
 
 impl What {
+    pub fn note(text: impl Into<String>) -> Self {
+        Self::Note { text: text.into() }
+    }
+
+    pub fn answer(client: u32, outcome: Outcome, text: String) -> Self {
+        Self::Answer { client, outcome, text, since_ns: None }
+    }
+
+    /// A fault of some nodes, or of all if there are none.
+    pub fn fault(kind: &str, text: String, nodes: impl IntoIterator<Item = u8>, until_ns: Option<u64>) -> Self {
+        Self::Fault { kind: kind.into(), text, nodes: nodes.into_iter().collect(), until_ns, cut: Vec::new() }
+    }
+
+    /// Whether it is rare enough to explain a failure, even if it has happened long before.
+    pub fn is_notable(&self) -> bool {
+        match self {
+            Self::Starts { life } => *life > 1,
+            Self::Role { role, .. } => role == "leader",
+            Self::Fault { .. } | Self::Stops { .. } | Self::Disk { .. } | Self::Peace | Self::Mistake { .. } => true,
+            _ => false,
+        }
+    }
+
     /// Whether the digest of a run covers this kind of event.
-    pub(crate) fn is_covered(&self) -> bool {
+    pub fn is_covered(&self) -> bool {
         matches!(
             self,
             Self::Message { .. }
@@ -211,6 +258,70 @@ impl fmt::Display for What {
             Self::Note { text } => write!(f, "{text}"),
             Self::Mistake { text, place } => write!(f, "mistake: {text} ({place})"),
             Self::Violation { text } => write!(f, "violation: {text}"),
+            Self::Unrest => write!(f, "the faults begin"),
+            Self::Request { client, text } | Self::Answer { client, text, outcome: Outcome::Ok, .. } => {
+                write!(f, "c{client} {text}")
+            }
+            Self::Answer { client, text, outcome: Outcome::Failed, .. } => write!(f, "c{client} {text} (failed)"),
+            Self::Answer { client, text, .. } => write!(f, "c{client} {text} (its outcome is unknown)"),
         }
     }
+}
+
+/// A line of the story of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Sentence {
+    pub at_ns: u64,
+    /// The [number](Event::n) of the event.
+    pub event: u64,
+    pub text: String,
+    /// Whether it is about something to blame.
+    pub blamed: bool,
+}
+
+/// Returns the sentence for an event. `None` for events that the story leaves out.
+pub fn sentence(event: &Event) -> Option<String> {
+    let node = event.node.map(|node| format!("n{node}")).unwrap_or_default();
+    Some(match &event.what {
+        What::Message { from, to, kind, text, arrives_ns, fate, .. } => {
+            let verb = match kind.as_str() {
+                "request" => "asks",
+                "reply" => "answers",
+                "propose" => "proposes to",
+                "read-index" => "asks",
+                _ => "tells",
+            };
+            let end = match (fate.as_str(), arrives_ns) {
+                ("delivered", Some(at)) => format!("arrives at {}", moment(*at)),
+                (fate, _) => format!("it is {fate}"),
+            };
+            format!("{from} {verb} {to}: {text} ({end})")
+        }
+        What::Entry { index, text, .. } => format!("{node} has entry {index} in its log: {text}"),
+        What::Applies { index, entry, ruling, .. } => format!("{node} applies entry {index}, {entry}: {ruling}"),
+        What::Arrives { .. } | What::Log { .. } => return None,
+        What::Starts { life: 1 } => format!("{node} starts"),
+        What::Starts { life } => format!("{node} starts again (start {life})"),
+        What::Stops { why } => format!("{node} stops: {why}"),
+        What::Role { role, term } if role == "leader" => format!("{node} becomes the leader of term {term}"),
+        What::Role { role, term } if role == "candidate" => format!("{node} asks for votes in term {term}"),
+        What::Role { role, term } if role == "recovering" => {
+            format!("{node} has lost its log: it recovers from its peers, without a vote, in term {term}")
+        }
+        What::Role { .. } => return None,
+        What::Pauses => format!("{node} is paused"),
+        What::Resumes => format!("{node} is resumed"),
+        What::Fault { text, .. } => format!("fault: {text}"),
+        What::Disk { text } => format!("{node}'s disk: {text}"),
+        What::Probe { name, count } => {
+            let node = if node.is_empty() { "the cluster" } else { &node };
+            let time = if *count == 1 { "for the first time".to_string() } else { format!("{count} times so far") };
+            format!("{node}, {time}: {name}")
+        }
+        What::Request { .. } if event.node.is_some() => format!("at {node}, {}", event.what),
+        What::Peace | What::Unrest | What::Request { .. } | What::Answer { .. } => event.what.to_string(),
+        What::Note { text } => text.clone(),
+        What::Mistake { text, .. } => format!("{node} {text}"),
+        What::Violation { text } => format!("violation: {text}"),
+    })
 }

@@ -29,7 +29,7 @@ function replayed(node, i) {
   const state = { role: 'down', paused: false, term: 0, last: 0, commit: 0, applied: 0 };
   for (const event of events.slice(0, i + 1)) {
     if (event.node !== node) continue;
-    if (event.what === 'starts') Object.assign(state, { role: 'starting', paused: false });
+    if (event.what === 'starts') Object.assign(state, { role: hasRoles ? 'starting' : 'running', paused: false });
     if (event.what === 'stops') Object.assign(state, { role: 'down', paused: false });
     if (event.what === 'pauses' || event.what === 'resumes') state.paused = event.what === 'pauses';
     if (event.what === 'role') Object.assign(state, { role: event.role, term: event.term });
@@ -116,10 +116,10 @@ const tests = {
   'one operation has one name': (check) => {
     for (const operation of blamed) {
       const line = [...element('evidence').querySelectorAll('.blamed b')].find((b) =>
-        b.textContent.startsWith(`T${operation.id} `),
+        b.textContent.startsWith(`${nameOf(operation)} `),
       );
-      check(line, `T${operation.id} in the evidence`);
-      check(operationLine(operation)[1] === `T${operation.id}`, `T${operation.id} in the panel`);
+      check(line, `${nameOf(operation)} in the evidence`);
+      check(operationLine(operation)[1] === nameOf(operation), `${nameOf(operation)} in the panel`);
     }
   },
   'the panel shows what the events say': (check) => {
@@ -138,7 +138,7 @@ const tests = {
           .join(' ');
         check(shown === replayed(node, i).join(' '), `n${node} after event ${i}: ${shown}`);
       }
-      check(element('clock').textContent === `${clock(events[i].at_ns)} s`, 'the clock');
+      check(element('clock').textContent === instant(events[i].at_ns), 'the clock');
       check(element('around').querySelector('.here span').textContent === describe(events[i]), 'the event');
     }
   },

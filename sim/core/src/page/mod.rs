@@ -8,14 +8,12 @@
 //! With `#selftest` in its address, the page tests itself and writes the result to `<pre id="selftest">`.
 
 mod data;
+mod plain;
 
 use checkers::evidence::frame::{self, Parts};
 
-pub use data::{Comparison, Edge, Fate, Operation, Report};
-
-pub use crate::explain::narrate::{Decisive, Sentence};
-pub use crate::explain::odds::{Odds, Point, Turn};
-pub use crate::run::film::{Event, What};
+pub use data::{Comparison, Decisive, Edge, Fate, Operation, Report};
+pub(crate) use plain::of;
 
 const BODY: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
@@ -40,7 +38,7 @@ pub fn render(report: &Report) -> String {
 }
 
 /// `side_by_side` is the table of the transactions that have broken a rule.
-pub(crate) fn render_with(report: &Report, side_by_side: &str) -> String {
+pub fn render_with(report: &Report, side_by_side: &str) -> String {
     let data = serde_json::to_string(report).expect("a report is plain data");
     frame::page(&Parts {
         title: &report.title,
@@ -53,7 +51,7 @@ pub(crate) fn render_with(report: &Report, side_by_side: &str) -> String {
 
 /// Returns the page with a further part: its data, which becomes `run.live`, its HTML, its style and its script. This page may
 /// ask the server from which it came.
-pub(crate) fn render_live(report: &Report, live: &serde_json::Value, body: &str, style: &str, script: &str) -> String {
+pub fn render_live(report: &Report, live: &serde_json::Value, body: &str, style: &str, script: &str) -> String {
     #[derive(serde::Serialize)]
     struct Data<'a> {
         #[serde(flatten)]

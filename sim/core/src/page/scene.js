@@ -78,7 +78,7 @@ function drawAxis(pen) {
     pen.fillStyle = colour.line;
     pen.fillRect(x, top + AXIS - 5, 1, 5);
     pen.fillStyle = colour.muted;
-    if (x < sheet.width - 34 && x > GUTTER + 12) pen.fillText(`${clock(t, decimals)} s`, x, top + AXIS / 2);
+    if (x < sheet.width - 34 && x > GUTTER + 12) pen.fillText(instant(t, decimals), x, top + AXIS / 2);
   }
 }
 
@@ -92,7 +92,7 @@ function drawGutter(pen) {
     pen.fillText(`n${node}`, GUTTER - 10, bar.y + bar.h / 2);
     pen.fillStyle = colour.muted;
     pen.font = `9px ${SANS}`;
-    if (bar.logH >= 8) pen.fillText('log', GUTTER - 10, bar.log + bar.logH / 2);
+    if (hasRoles && bar.logH >= 8) pen.fillText('log', GUTTER - 10, bar.log + bar.logH / 2);
   }
   pen.fillStyle = colour.muted;
   pen.font = `11px ${SANS}`;
@@ -221,7 +221,8 @@ function drawStretches(pen, node) {
       pen.fillStyle = pattern.paused;
       pen.fillRect(x, y, width, h);
     }
-    const text = s.paused ? 'paused' : end - x > 130 ? `${s.role} · term ${s.term}` : String(s.term || '');
+    const standing = end - x > 130 ? `${s.role} · term ${s.term}` : String(s.term || '');
+    const text = s.paused ? 'paused' : hasRoles ? standing : `life ${s.life}`;
     label(
       pen,
       text,
@@ -268,7 +269,7 @@ function sampled(list) {
 
 /** Draws the log of each node: its commit index, its uncommitted entries, and how far it is behind the others. */
 function drawLogs(pen) {
-  if (!nodes.length || barOf(1).logH < 8) return;
+  if (!hasRoles || !nodes.length || barOf(1).logH < 8) return;
   const front = sampled(frontier);
   const logs = nodes.map((node) => sampled(states[node]));
   // The scale fits the window, so that small steps are visible after zooming in.
@@ -510,7 +511,7 @@ function drawOperations(pen, client) {
     drawOperation(pen, operation, x, end, y, h);
     if (end - x < 50 || h < 10) continue;
     const left = Math.max(x, GUTTER) + 4;
-    const text = fitted(pen, `T${operation.id} ${operation.text || operation.name}`, 9, end - left - 3);
+    const text = fitted(pen, `${nameOf(operation)} ${operation.text || operation.name}`, 9, end - left - 3);
     pen.font = `9px ${MONO}`;
     pen.fillStyle = operation.outcome === 'failed' ? colour.muted : colour.paper;
     drawOperationLabel(pen, operation, text, left, y, h);
@@ -533,7 +534,7 @@ function drawBlamed(pen) {
       round(pen, x - 0.5, y - 1.5, width + 1, h + 3, 2);
     }
     const left = Math.max(x, GUTTER) + 5;
-    const text = fitted(pen, `T${operation.id} ${operation.text || operation.name}`, 10, end - left - 4);
+    const text = fitted(pen, `${nameOf(operation)} ${operation.text || operation.name}`, 10, end - left - 4);
     pen.font = `600 10px ${MONO}`;
     pen.fillStyle = colour['on-bad'];
     drawOperationLabel(pen, operation, text, left, y, h);

@@ -174,7 +174,7 @@ function hitOperation(client, x) {
       operation,
       at: operation.invoke_ns,
       title: `${called(operation)} · ${operation.outcome}`,
-      text: [operation.text, positions(operation), `${clock(operation.invoke_ns)} s, ${length}`]
+      text: [operation.text, positions(operation), `${instant(operation.invoke_ns)}, ${length}`]
         .filter(Boolean)
         .join('\n'),
     };
@@ -188,7 +188,7 @@ function hitMark(node, x, y) {
   if (!near.length) return null;
   const shown = near.slice(0, 6).map((mark) => describe(mark.event));
   if (near.length > 6) shown.push(`and ${near.length - 6} more`);
-  return { at: near[0].at, i: near[0].i, title: `${clock(near[0].at)} s`, text: shown.join('\n') };
+  return { at: near[0].at, i: near[0].i, title: instant(near[0].at), text: shown.join('\n') };
 }
 
 function hitStretch(node, x) {
@@ -198,7 +198,7 @@ function hitStretch(node, x) {
   const term = stretch.up ? ` in term ${stretch.term}` : '';
   return {
     title: `n${node} ${standing(stretch)}${term}`,
-    text: `from ${clock(stretch.at)} s, for ${duration(stretch.end - stretch.at)}`,
+    text: `from ${instant(stretch.at)}, for ${duration(stretch.end - stretch.at)}`,
   };
 }
 
@@ -207,7 +207,7 @@ function hitFault(x, y) {
   const fault = faults.find((f) => f.row === row && xOf(f.at) - 2 <= x && x <= xOf(f.until) + 2);
   if (!fault) return null;
   const [, kind, text] = faultLine(fault);
-  return { title: kind, text: `${text}\n${clock(fault.at)} s, for ${duration(fault.until - fault.at)}` };
+  return { title: kind, text: `${text}\n${instant(fault.at)}, for ${duration(fault.until - fault.at)}` };
 }
 
 function showTip(hit, event) {

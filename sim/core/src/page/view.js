@@ -7,7 +7,7 @@ const view = { start: 0, end: END };
 const cursor = { t: 0, i: -1 };
 
 /** The length of the shortest window: one microsecond. The run has hardly any finer times. */
-const SHORTEST = Math.min(END, 1000);
+const SHORTEST = Math.min(END, run.is_in_steps ? 5e6 : 1000);
 
 /** Moves the window, but keeps it inside the run. */
 function show(start, end) {
@@ -91,8 +91,15 @@ function placeY(place) {
 
 const THIN = '\u202f';
 
+/** The length of a step, in a run without time. */
+const STEP = 1e6;
+
+/** Formats a time with its unit. */
+const instant = (ns, decimals) => (run.is_in_steps ? `step ${clock(ns)}` : `${clock(ns, decimals)} s`);
+
 /** Formats a time as seconds with some decimals. */
 function clock(ns, decimals = 6) {
+  if (run.is_in_steps) return grouped(Math.floor(ns / STEP));
   const whole = Math.floor(ns / 1e9);
   const digits = String(Math.round(ns % 1e9))
     .padStart(9, '0')
@@ -102,6 +109,7 @@ function clock(ns, decimals = 6) {
 
 /** Formats a duration in a suitable unit. */
 function duration(ns) {
+  if (run.is_in_steps) return ns === STEP ? '1 step' : `${clock(ns)} steps`;
   if (ns >= 1e9) return `${(ns / 1e9).toPrecision(3)} s`;
   if (ns >= 1e6) return `${Number((ns / 1e6).toPrecision(3))} ms`;
   if (ns >= 1e3) return `${Number((ns / 1e3).toPrecision(3))} µs`;
@@ -112,7 +120,7 @@ const grouped = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
 
 /** Returns the time between two labels of the axis: 1, 2 or 5 times a power of ten, and at least `least` pixels. */
 function tick(least) {
-  const wanted = ((view.end - view.start) / sheet.plot) * least;
+  const wanted = Math.max(run.is_in_steps ? STEP : 0, ((view.end - view.start) / sheet.plot) * least);
   const power = 10 ** Math.floor(Math.log10(wanted));
   return [1, 2, 5, 10].map((x) => x * power).find((step) => step >= wanted);
 }
