@@ -203,6 +203,8 @@ impl<S: System> Erased for Typed<S> {
                 after_us.with_context(|| format!("faults can come only from {} on", moment(begin_us * 1_000)))? as u32;
         }
         directions.faults.push(fault);
+        // A run without faults of its own has left no time for any.
+        directions.duration_us = directions.duration_us.max(directions.implied_duration_us());
         Ok((text, Universe::of::<S>(scenario)))
     }
 

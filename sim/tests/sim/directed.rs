@@ -124,6 +124,7 @@ fn a_trace_without_its_faults_is_vacuous() {
 }
 
 #[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn each_system_has_lanes_a_debugger_and_whatif() {
     for system in ["store", "embedded", "sessions", "nodes", "servers", "twins"] {
         let folder = Folder::new();
@@ -135,7 +136,7 @@ fn each_system_has_lanes_a_debugger_and_whatif() {
             &["starts life", "n1"],
         );
         assert_has(&folder.sim("debug 'a b.json' -c log", 2), &["only the system `cluster`"]);
-        if matches!(system, "nodes" | "sessions") {
+        if system == "sessions" {
             continue;
         }
         let begins = folder.sim("debug 'a b.json' -c 'until faults begin'", 0);

@@ -125,6 +125,14 @@ fn target(item: Item<'_>) -> Result<Target, Flaw> {
     }
 }
 
+impl Directions {
+    /// A duration in which each fault can come and end.
+    pub(crate) fn implied_duration_us(&self) -> u32 {
+        let times = self.faults.iter().map(|fault| fault.after_us.saturating_add(fault.for_us.unwrap_or(0)));
+        times.max().map_or(0, |latest| latest.saturating_add(SLACK_US)).min(LONGEST_US as u32)
+    }
+}
+
 impl Test {
     /// The keys that any directed test can have, also one with transactions.
     pub const KEYS: [&str; 5] = ["system", "seeds", "reach", "knobs", "options"];
@@ -142,10 +150,8 @@ impl Test {
     ) -> Result<(Self, Option<Selection>, T), Mistake> {
         table::read(path, content, &[&Self::KEYS[..], &["duration", "faults", "fault"], own_keys].concat(), |top| {
             let mut test = Self::of(ability, path, top, top.all("fault"))?;
-            let times = test.directions.faults.iter().map(|fault| fault.after_us + fault.for_us.unwrap_or(0));
-            let implied_us = times.max().map_or(0, |latest| latest + SLACK_US);
             let duration_us = top.get("duration", |item| item.duration(1_000_000..=LONGEST_US))?;
-            test.directions.duration_us = duration_us.map_or(implied_us.min(LONGEST_US as u32), |us| us as u32);
+            test.directions.duration_us = duration_us.map_or(test.directions.implied_duration_us(), |us| us as u32);
             let own = own(top, &mut test)?;
             Ok((test, top.get("faults", Item::faults)?, own))
         })
