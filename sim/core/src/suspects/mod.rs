@@ -35,7 +35,7 @@ const NEIGHBOURS: usize = 64;
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// The crates that run a test, and are not under test.
-const HARNESS: [&str; 18] = [
+const HARNESS: [&str; 19] = [
     "alloc",
     "checkers",
     "commands",
@@ -48,6 +48,7 @@ const HARNESS: [&str; 18] = [
     "postcard",
     "rand_chacha",
     "rand_core",
+    "rustc_hash",
     "serde_json",
     "sim_core",
     "sim_hardware",
