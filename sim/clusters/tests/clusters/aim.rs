@@ -29,7 +29,7 @@ fn a_call_that_the_server_rejects_is_untested_and_no_failure() {
     for (command, call) in [("WATCH", "cas"), ("MGET", "read")] {
         place.write("redis.conf", &format!("rename-command {command} \"\""));
         let missing = format!("the call \"{call}\" never succeeded");
-        place.expect(5, "--scenario db.toml --seed 1 --faults none", &missing);
+        place.expect(5, "--scenario db.toml --seed 1 --faults none", &format!("unknown command '{command}'"));
         place.expect(5, "sweep --scenario db.toml --seeds 0..1 --faults none --reports 0", &missing);
     }
 }

@@ -27,8 +27,8 @@ fn the_tutorial_finds_shrinks_and_shows_the_mistake() {
     let directory = tempdir().unwrap();
     assert!(run(&directory, "sweep --seeds 30..35", 1).contains("cargo run -- replay failures/register-33.json"));
     assert!(run(&directory, "shrink failures/register-33.json", 0).contains("98 → 3"));
-    let story = run(&directory, "show failures/register-33.min.json", 1);
-    for line in ["0.291166 s    n3 → n2: Store(1, (1, 16))", "0.391547 s  request 4 is answered: Value(0)"] {
+    let story = run(&directory, "show -v failures/register-33.min.json", 1);
+    for line in ["0.291166 s    n3 → n2: Store(1, (1, 16))", "0.391547 s  c5 gets Value(0) for request 4"] {
         assert!(story.contains(line), "the tutorial quotes `{line}`:\n{story}");
     }
     assert!(story.contains("\nsuspects, from "), "{story}");
