@@ -39,7 +39,7 @@ impl Definition for kinds::CrashLoop {
         let Self { node, times, up_us, down_us, power_loss } = self;
         let crashes = crash::verb(*power_loss);
         if *times == 1 {
-            return format!("n{node} {crashes}, and is down for {}", Us(*down_us));
+            return format!("n{node} {crashes}, and is down {}", super::lasting(*down_us));
         }
         format!("n{node} {crashes} {times} times, up for {} and down for {}", Us(*up_us), Us(*down_us))
     }

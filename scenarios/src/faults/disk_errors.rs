@@ -1,6 +1,6 @@
 //! `disk errors`: operations of a disk fail at higher rates for a while.
 
-use super::{Class, Definition, Draft, FaultKind, Us, World, kinds};
+use super::{Class, Definition, Draft, FaultKind, World, kinds};
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)*
@@ -29,9 +29,10 @@ fn draw(draft: &mut Draft<'_>) {
 impl Definition for kinds::DiskErrors {
     fn text(&self) -> String {
         let Self { node, for_us, read_ppm, write_ppm, sync_ppm } = self;
+        let [reads, writes, syncs] = [read_ppm, write_ppm, sync_ppm].map(|ppm| super::percent(*ppm));
         format!(
-            "n{node}'s disk fails {read_ppm} reads, {write_ppm} writes and {sync_ppm} syncs of a million for {}",
-            Us(*for_us)
+            "n{node}'s disk fails {reads} of its reads, {writes} of its writes and {syncs} of its syncs {}",
+            super::lasting(*for_us)
         )
     }
 

@@ -1,6 +1,6 @@
 //! `disk full` and `wait for space`: a disk has little space left for a while.
 
-use super::{Class, Definition, Draft, FaultKind, Us, World, kinds};
+use super::{Class, Definition, Draft, FaultKind, World, kinds};
 
 /// The longest duration that is drawn.
 const LONGEST_US: u64 = 4_000_000;
@@ -28,7 +28,7 @@ fn draw(draft: &mut Draft<'_>) {
 
 impl Definition for kinds::DiskFull {
     fn text(&self) -> String {
-        format!("n{}'s disk has {} bytes left, for {}", self.node, self.free, Us(self.for_us))
+        format!("n{}'s disk has {} bytes left, {}", self.node, self.free, super::lasting(self.for_us))
     }
 
     fn for_us(&self) -> Option<u64> {

@@ -35,7 +35,7 @@ pub(super) static CLASS: Class = Class {
 
 impl Definition for kinds::LoseKind {
     fn text(&self) -> String {
-        format!("{} of a million {} messages are lost, for {}", self.ppm, self.kind, Us(self.for_us))
+        format!("{} of the {} messages are lost, for {}", super::percent(self.ppm), self.kind, Us(self.for_us))
     }
 
     fn for_us(&self) -> Option<u64> {

@@ -231,3 +231,14 @@ impl fmt::Display for FaultKind {
 
 #[cfg(test)]
 mod tests;
+
+/// No fault lasts longer. One of a scenario file without `for` gets this time.
+pub(crate) const HOUR_US: u64 = 3_600_000_000;
+
+fn lasting(us: u64) -> String {
+    if us >= HOUR_US { "until the faults end".to_owned() } else { format!("for {}", Us(us)) }
+}
+
+fn percent(ppm: u32) -> String {
+    format!("{} %", f64::from(ppm) / 1e4)
+}

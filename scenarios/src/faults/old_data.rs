@@ -23,7 +23,10 @@ pub(super) use declaration;
 
 impl Definition for kinds::OldBlocks {
     fn text(&self) -> String {
-        format!("from now on, {} of a million files show old blocks where a power loss destroys sectors", self.ppm)
+        format!(
+            "from now on, {} of the files show old blocks where a power loss destroys sectors",
+            super::percent(self.ppm)
+        )
     }
 
     fn strike(&self, world: &dyn World) -> bool {
@@ -34,7 +37,10 @@ impl Definition for kinds::OldBlocks {
 
 impl Definition for kinds::Evictions {
     fn text(&self) -> String {
-        format!("from now on, {} of a million reads find pages evicted that a failed sync has dropped", self.ppm)
+        format!(
+            "from now on, {} of the reads find pages evicted that a failed sync has dropped",
+            super::percent(self.ppm)
+        )
     }
 
     fn strike(&self, world: &dyn World) -> bool {

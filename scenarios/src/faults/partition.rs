@@ -6,7 +6,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Class, Definition, Draft, FaultKind, Us, Visitor, World, kinds};
+use super::{Class, Definition, Draft, FaultKind, Visitor, World, kinds};
 
 /// One side of a partition. Nodes and clients that are on neither side keep all their links.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -237,7 +237,7 @@ impl Definition for kinds::Partition {
     }
 
     fn text(&self) -> String {
-        format!("the network is cut for {}: {}", Us(self.for_us), self.shape)
+        format!("the network is cut {}: {}", super::lasting(self.for_us), self.shape)
     }
 
     fn for_us(&self) -> Option<u64> {

@@ -1,6 +1,6 @@
 //! `pause`: a node freezes for a while. When it continues, it may still believe that it is the leader.
 
-use super::{Class, Definition, FaultKind, Us, World, kinds};
+use super::{Class, Definition, FaultKind, World, kinds};
 
 macro_rules! declaration {
     ($($before:tt)*) => { collect! { $($before)*
@@ -21,7 +21,7 @@ pub(super) static CLASS: Class = Class {
 
 impl Definition for kinds::Pause {
     fn text(&self) -> String {
-        format!("n{} stands still for {}", self.node, Us(self.for_us))
+        format!("n{} stands still {}", self.node, super::lasting(self.for_us))
     }
 
     fn for_us(&self) -> Option<u64> {

@@ -2,7 +2,7 @@
 //!
 //! With its log, the node has lost its votes. If it votes again, one term can get two leaders.
 
-use super::{Class, Definition, Draft, FaultKind, Us, When, World, kinds};
+use super::{Class, Definition, Draft, FaultKind, When, World, kinds};
 
 /// The longest time for which a node is down after a drawn wipe.
 const LONGEST_US: u64 = 2_000_000;
@@ -51,7 +51,7 @@ fn forgetful_elections(draft: &mut Draft<'_>) {
 
 impl Definition for kinds::Wipe {
     fn text(&self) -> String {
-        format!("n{} gets an empty disk, and is down for {}", self.node, Us(self.down_us))
+        format!("n{} gets an empty disk, and is down {}", self.node, super::lasting(self.down_us))
     }
 
     fn for_us(&self) -> Option<u64> {

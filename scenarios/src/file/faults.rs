@@ -10,13 +10,11 @@ use std::collections::BTreeSet;
 
 use sim_core::directed::Strike;
 
-use crate::faults::{Aim, Fault, FaultKind, Partition, Side, Target, When};
+use crate::faults::{Aim, Fault, FaultKind, HOUR_US, Partition, Side, Target, When};
 use crate::scenario::Scenario;
 use crate::validate::{MAX_CLIENTS, MAX_NODES};
 use sim_core::file::table::{self, Item, Table};
 use sim_core::file::{Flaw, Mistake, quoted};
-
-const HOUR_US: u64 = 3_600_000_000;
 
 /// What a fault can do to a node.
 struct Action {
