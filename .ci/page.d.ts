@@ -1,6 +1,6 @@
 // What the scripts that .ci/javascript checks use of the page: only that, and written by hand.
 
-// The data: see sim/core/src/page/data.rs, sim/src/explain/odds.rs and sim/src/travel/live/mod.rs.
+// The data: see sim/core/src/page/data.rs, sim/src/explain/odds.rs and sim/src/live/mod.rs.
 type Point = { at_ns: number; failed: number };
 type Turn = { at_ns: number; before: number; after: number; what: string[] };
 type Odds = { branches: number; points: Point[]; certain: Turn; steepest: Turn | null; is_rough: boolean };
@@ -9,13 +9,15 @@ type Rows = { columns: string[]; rows: (string | null)[][] };
 type Wish =
   | { do: 'fault'; at_ns: number; keys: string }
   | { do: 'send' | 'peek'; at_ns: number; node: number; sql: string }
-  | { do: 'undo' };
+  | { do: 'undo'; action: number };
+/** Not every kind of event has these fields. An answer has them. */
+type FilmedEvent = { at_ns: number; what: string; text: string; outcome: string; since_ns: number | null };
 
 // The elements by their ids: see live.html and page.html.
 type Field = 'speed' | 'victim' | 'peer' | 'lasting' | 'sql';
 type Elements = Record<Field, HTMLSelectElement | HTMLInputElement> &
   Record<'play' | 'restart' | 'rewind' | 'undo' | 'heal' | 'cut' | 'send', HTMLButtonElement> &
-  Record<'said' | 'checks' | 'console' | 'head' | 'save', HTMLElement> & { actions: { children: HTMLCollectionOf<HTMLButtonElement> } };
+  Record<'said' | 'checks' | 'console' | 'head' | 'save' | 'added' | 'live', HTMLElement> & { actions: { children: HTMLCollectionOf<HTMLButtonElement> } };
 
 // The globals of the older scripts in sim/core/src/page.
 declare const run: {
@@ -26,8 +28,8 @@ declare const run: {
   /** Only in the live view. */
   live: { added: Added[]; peace_ns: number; checks: [string, number][]; version: number };
 };
-/** Not every kind of event has a `text`. A note has one. */
-declare const events: { at_ns: number; what: string; text: string }[];
+declare const events: FilmedEvent[];
+declare const faults: { at: number; until: number; kind: string; text: string }[];
 declare const nodes: number[];
 declare const END: number;
 declare const GUTTER: number;

@@ -9,7 +9,7 @@
 //! - [`search`] plays many scenarios and shrinks those that fail.
 //! - [`explain`] tells people what happened in a run.
 //! - [`systems`] lists what can be simulated. Sweeps, traces and shrinking are those of [`sim_core`].
-//! - [`inspect`] films and compares runs, and `travel` lets people move through one.
+//! - [`inspect`] films and compares runs, and `live` lets people change one in a browser.
 //! - `real` runs the workloads against real servers, and `model` explores all schedules of small Raft clusters.
 //! - [`cli`] is the command line.
 
@@ -18,14 +18,13 @@
 pub mod cli;
 pub mod explain;
 pub mod inspect;
+mod live;
 mod model;
 mod play;
 mod real;
 pub mod run;
 pub mod search;
 pub mod systems;
-mod table;
-mod travel;
 pub mod universe;
 
 pub use sim_hardware as hardware;

@@ -2,7 +2,7 @@
 
 /// The top-level modules, the lowest first. Each may use only those before it. The root of the crate says what they do.
 const LAYERS: &[&str] =
-    &["table", "run", "universe", "play", "search", "explain", "systems", "inspect", "travel", "real", "model", "cli"];
+    &["run", "universe", "play", "search", "explain", "systems", "inspect", "live", "real", "model", "cli"];
 
 /// Another crate.
 const EXCEPTIONS: [&str; 1] = ["crate::hardware"];

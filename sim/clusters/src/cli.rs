@@ -18,7 +18,7 @@ use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::site::{self, Site};
 use crate::system::{Overrides, Programs};
-use crate::{file, page, postgres, why, worker};
+use crate::{file, postgres, story, why, worker};
 
 /// The hidden subcommands with which this program starts itself.
 pub(crate) const WORKER_COMMAND: &str = "cluster-worker";
@@ -35,7 +35,8 @@ pub fn adapter() -> Adapter<impl System> {
         Branching::Own(why),
     );
     adapter.prepare = prepare;
-    adapter.page = page::of;
+    adapter.show = story::show;
+    adapter.page = story::page;
     adapter.with_file = with_file;
     adapter.for_files(|content| file::is_cluster(content) || postgres::is_needed(content)).on_database(postgres::NAME)
 }

@@ -180,7 +180,7 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline, statements
             }
             What::Operation { answer: Answer::Failed, .. } => counts.failed += 1,
             What::Operation { answer: Answer::Unknown, .. } => counts.unknown += 1,
-            What::Phase | What::Event | What::Start | What::Log => {}
+            What::Unrest | What::Peace | What::Event | What::Start | What::Log => {}
         }
     }
     for (name, count) in faults.into_iter().filter(|(_, count)| *count > 0) {

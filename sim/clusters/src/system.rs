@@ -7,7 +7,7 @@ use std::sync::Arc;
 use engine_base::probe::Probe;
 use serde::{Deserialize, Serialize};
 use sim_core::machine::Invalid;
-use sim_core::report::Report;
+use sim_core::report::{Report, seconds};
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::verdict::Verdict;
 use sim_core::{Description, Played, Purpose, System};
@@ -17,7 +17,7 @@ use crate::cluster::Cluster;
 use crate::run::{Remarks, Run};
 use crate::scenario::Scenario;
 use crate::site::{Hashes, Site};
-use crate::timeline::What;
+use crate::timeline::{What, micros};
 use crate::{draw, shrink, workers};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,6 +72,15 @@ impl System for Programs {
 
     fn with_seed(scenario: Scenario, seed: u64) -> Scenario {
         Scenario { seed, ..scenario }
+    }
+
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        let without = |place| {
+            let mut other = scenario.clone();
+            let fault = other.faults.remove(place);
+            (format!("at {}: {}", seconds(micros(fault.at)), scenario.about(&fault).text), other)
+        };
+        (0..scenario.faults.len()).map(without).collect()
     }
 
     fn recorded(scenario: Scenario, digest: &str) -> Scenario {

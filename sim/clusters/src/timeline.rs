@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use checkers::history::Outcome as Answer;
-use serde::Serialize;
 use sim_clients::{Judgement, Verdict};
 use sim_core::event::{self, Event};
+use sim_core::in_words;
 use sim_core::report::moment;
 use sim_supervisor::cluster::{EventKind, Exit, Line, Outcome};
 
@@ -18,7 +18,7 @@ use crate::faults::{About, Kind, gives, runs};
 use crate::scenario::Scenario;
 use crate::workers;
 
-#[derive(Default, Serialize)]
+#[derive(Default)]
 pub(crate) struct Timeline {
     /// In order of time.
     pub entries: Vec<Entry>,
@@ -27,7 +27,6 @@ pub(crate) struct Timeline {
     pub end_us: u64,
 }
 
-#[derive(Serialize)]
 pub(crate) struct Entry {
     pub at_us: u64,
     pub node: Option<usize>,
@@ -35,14 +34,14 @@ pub(crate) struct Entry {
     pub what: What,
 }
 
-#[derive(PartialEq, Serialize)]
-#[serde(tag = "type", rename_all = "kebab-case")]
+#[derive(PartialEq)]
 pub(crate) enum What {
-    /// The run enters its next phase.
-    Phase,
+    /// The clients and the faults begin.
+    Unrest,
+    /// The faults end.
+    Peace,
     Event,
     /// A server starts.
-    #[serde(rename = "event")]
     Start,
     /// A server has ended by itself.
     Exit {
@@ -133,10 +132,16 @@ impl Timeline {
 
     /// The entries as the events that all systems have.
     pub fn events(&self) -> Vec<Event> {
-        let mut lives = BTreeMap::new();
+        let (mut lives, mut clients) = (BTreeMap::new(), BTreeMap::new());
+        let client_of =
+            |entry: &Entry| if let What::Operation { client, .. } = &entry.what { Some(client.clone()) } else { None };
+        // A lane needs a number, and a user's clients can have any names.
+        let are_numbers = self.entries.iter().filter_map(client_of).all(|client| client.parse::<u32>().is_ok());
         let event = |(n, entry): (u64, &Entry)| {
             let (node, text) = (entry.node.map(|node| node as u8 + 1), entry.text.clone());
             let what = match &entry.what {
+                What::Unrest => event::What::Unrest,
+                What::Peace => event::What::Peace,
                 What::Start => {
                     event::What::Starts { life: *lives.entry(node).and_modify(|life| *life += 1).or_insert(1) }
                 }
@@ -144,7 +149,12 @@ impl Timeline {
                 What::Fault { kind, until_us, .. } => {
                     event::What::fault(kind.name(), text, node, Some(until_us * 1_000))
                 }
-                What::Operation { client, since_us, answer, .. } if let Ok(client) = client.parse() => {
+                What::Operation { client, since_us, answer, .. } => {
+                    let next = clients.len() as u32 + 1;
+                    let (client, text) = match client.parse() {
+                        Ok(number) if are_numbers => (number, text),
+                        _ => (*clients.entry(client.clone()).or_insert(next), format!("({client}) {text}")),
+                    };
                     let outcome = match answer {
                         Answer::Ok => event::Outcome::Ok,
                         Answer::Failed => event::Outcome::Failed,
@@ -171,11 +181,11 @@ impl Timeline {
 
     fn add_event(&mut self, scenario: &Scenario, outcome: &Outcome, time: Duration, event: &EventKind) {
         let on = |node: usize, text: &str| (Some(node), format!("{} {text}", name(node)), What::Event);
-        let phase = |text: &str| (None, text.to_owned(), What::Phase);
+        let phase = |text: &str, what| (None, text.to_owned(), what);
         let (node, text, what) = match *event {
-            EventKind::ClientsStarted => phase("the clients start"),
-            EventKind::Healed => phase("the faults end"),
-            EventKind::FinalClientStarted => phase("the final client starts"),
+            EventKind::ClientsStarted => phase("the clients start", What::Unrest),
+            EventKind::Healed => phase("the faults end", What::Peace),
+            EventKind::FinalClientStarted => phase("the final client starts", What::Event),
             EventKind::Started { node } => (Some(node), format!("{} starts", name(node)), What::Start),
             EventKind::Ready { node } => on(node, "is ready"),
             EventKind::Exited { node, exit } => {
@@ -219,7 +229,7 @@ impl Timeline {
             EventKind::ActionExited { exit, .. } => (None, format!("the command of the failover {exit}"), What::Event),
             EventKind::ClientExited { exit: Exit::Code(0), .. } => return,
             EventKind::ClientExited { exit, .. } => (None, format!("a client {exit}"), What::Event),
-            _ => (None, format!("{event:?}"), What::Event),
+            _ => (None, in_words!("{event:?}"), What::Event),
         };
         self.add(time, node, &text, what);
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use scenarios::file::interleaving::{Interleaving, Statement};
 use sim_core::hardware::draw::{Dice, Draw as _, below};
 use sim_core::odds::{self, Odds, Options, Turn};
 use sim_supervisor::cluster::Branch;
@@ -15,7 +16,11 @@ const OMITTED: u64 = 4;
 const MAX_DELAY_US: u64 = 50_000;
 
 /// `None` if the run has not failed, or has failed before its clients began.
-pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline, .. }: &Run, options: &Options) -> Option<Odds> {
+pub(crate) fn estimate(
+    scenario: &Scenario,
+    Run { report, timeline, statements }: &Run,
+    options: &Options,
+) -> Option<Odds> {
     let found = report.outcome.finding().filter(|_| report.outcome.is_broken())?;
     let work_us = timeline.work_us?;
     let skipped = timeline.count_until(work_us) - 1;
@@ -24,6 +29,7 @@ pub(crate) fn estimate(scenario: &Scenario, Run { report, timeline, .. }: &Run, 
     let play = |step, seed| {
         let past = &timeline.entries[..timeline.count_until(time_us(step))];
         let (scenario, branch) = branch(scenario, past, Duration::from_micros(time_us(step) - work_us + 1), seed);
+        let scenario = with_later_statements(scenario, &statements.run, time_us(step), seed);
         Run::once(&scenario, Some(branch)).report.outcome
     };
     let describe = |from: u64, to: u64| {
@@ -53,4 +59,23 @@ fn branch(scenario: &Scenario, past: &[Entry], at: Duration, seed: u64) -> (Scen
         }
     }
     (Scenario { faults, ..scenario.clone() }, Branch { at, seed: dice.draw() })
+}
+
+/// The holds of a story decide its races, and no random choice of the supervisor does. So a branch holds half of the statements
+/// that come after `now_us` for longer, by up to twice the time of all transactions.
+fn with_later_statements(scenario: Scenario, run: &Interleaving, now_us: u64, seed: u64) -> Scenario {
+    let Some(mut story) = scenario.cluster.story().cloned() else { return scenario };
+    let first_ns = run.statements().map(|it| it.sent_ns).min().unwrap_or(0);
+    let last_ns = run.statements().filter_map(|it| Some(it.reply.as_ref()?.at_ns)).max().unwrap_or(0);
+    let longest_us = (last_ns.saturating_sub(first_ns) / 500).clamp(1, 10 * MAX_DELAY_US);
+    let mut dice = Dice::of([seed, scenario.seed, 1, 0]);
+    for turn in &mut story.turns {
+        let own: Vec<&Statement> = run.statements().filter(|it| it.origin.serial == turn.call.serial).collect();
+        let sent = own.iter().filter(|it| it.sent_ns / 1_000 <= now_us).count();
+        let drawn = turn.holds_us.iter().copied().cycle().chain(std::iter::repeat(0)).enumerate();
+        let hold =
+            |(place, us)| if place < sent { us } else { us + below(&mut dice, 2) * below(&mut dice, longest_us) };
+        turn.holds_us = drawn.take(own.len().max(turn.holds_us.len())).map(hold).collect();
+    }
+    scenario.with_story(story)
 }

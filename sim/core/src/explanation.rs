@@ -41,7 +41,10 @@ pub struct Explanation {
 
 impl Explanation {
     pub fn of<S: System>(scenario: &S::Scenario) -> Self {
-        let Played { report, story, .. } = S::play(scenario, Purpose::Story);
+        Self::of_run::<S>(scenario, S::play(scenario, Purpose::Story))
+    }
+
+    pub fn of_run<S: System>(scenario: &S::Scenario, Played { report, story, .. }: Played<S::Remarks>) -> Self {
         Self::new(S::describe(scenario), report.text(), report.without_remarks(), story)
     }
 
@@ -55,6 +58,11 @@ impl Explanation {
         };
         let story = events.iter().filter_map(told).collect();
         Self { found, description, details: String::new(), events, story, report, result }
+    }
+
+    /// Marks the sentences of the events with these numbers.
+    pub fn blame(&mut self, events: &BTreeSet<u64>) {
+        self.story.iter_mut().for_each(|sentence| sentence.blamed = events.contains(&sentence.event));
     }
 
     /// Whether no time passes in the run, so that only the order of its events tells anything.
@@ -111,9 +119,9 @@ impl Explanation {
     fn select(&self, finding: &Finding, mut room: usize) -> Vec<String> {
         let notable = self.events.iter().filter(|event| event.what.is_notable());
         let notable: BTreeSet<(u64, String)> = notable.filter_map(|it| Some((it.at_ns, sentence(it)?))).collect();
-        // The run of a scenario file goes on after a rule is broken. A panic has the time of an earlier event.
-        let is_rule = matches!(self.report.outcome, Verdict::Rule(_));
-        let is_before = |it: &Sentence| !is_rule || it.at_ns / 1_000 <= finding.time_us;
+        // A history is judged after its run, so that goes on after the failure. A panic has the time of an earlier event.
+        let goes_on = matches!(self.report.outcome, Verdict::Rule(_) | Verdict::Safety(_)) && finding.time_us > 0;
+        let is_before = |it: &Sentence| !goes_on || it.at_ns / 1_000 <= finding.time_us;
         let end = self.story.partition_point(is_before);
         let rank = |place: usize| match &self.story[place] {
             _ if place < end && place + LAST_SENTENCES >= end => 0,

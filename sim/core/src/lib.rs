@@ -11,6 +11,7 @@
 //! | [`digest`], [`verdict`], [`report`] | say what happened in a run, and how it ended |
 //! | [`account`] | counts how often each thing that a user has written was exercised |
 //! | [`event`], [`explanation`], [`page`] | record what happens in a run, and tell it in a terminal or draw it in a browser |
+//! | [`debug`] | moves back and forth through these events |
 //! | [`directed`], [`file`](mod@file) | place faults at times and probes, as a user's file says |
 //! | [`trace`] | saves a run as a file that can be replayed |
 //! | [`sweep`] | plays many seeds in parallel, and sums them up |
@@ -34,6 +35,7 @@ pub mod branch;
 mod brief;
 pub mod caveats;
 pub mod command;
+pub mod debug;
 pub mod digest;
 pub mod directed;
 pub mod event;
@@ -68,6 +70,8 @@ pub mod threads;
 pub mod trace;
 mod universe;
 pub mod verdict;
+#[doc(hidden)]
+pub mod words;
 mod worker;
 
 pub use sim_hardware as hardware;

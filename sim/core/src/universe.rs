@@ -71,13 +71,13 @@ impl Universe {
     }
 
     /// Each single fault in words, and the universe without it.
-    pub fn without_each_fault(&self) -> Vec<(String, Self)> {
+    pub(crate) fn without_each_fault(&self) -> Vec<(String, Self)> {
         self.0.without_each_fault()
     }
 
     /// Adds a fault from a line with the keys of a `[[fault]]`, and also returns it in words. Its time is one of the story, in which the
     /// faults begin at `begin_us`.
-    pub fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Self)> {
+    pub(crate) fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Self)> {
         self.0.with_fault(line, begin_us)
     }
 

@@ -9,8 +9,7 @@ use std::process::ExitCode;
 use clap::{ArgMatches, FromArgMatches, Subcommand};
 use sim_core::command::{CommandLine, Task};
 
-use crate::travel::Travel;
-use crate::{model, real, systems};
+use crate::{live, model, real, systems};
 
 const ABOUT: &str = "Simulates a cluster of the Orrery database, injects faults into its disks, network and clocks, and judges \
 its answers. The same seed always plays the same universe.";
@@ -24,7 +23,7 @@ const EXAMPLES: &str = "Examples:
 
 const TASKS: [(Task, &[&str]); 4] = [
     (Task::Search, &["model", "probes"]),
-    (Task::Explain, &["debug", "whatif", "live", "film", "diff"]),
+    (Task::Explain, &["live", "film", "diff"]),
     (Task::Own, &["new", "levels", "export", "exec", "crash", "real"]),
     (Task::LookUp, &["faults", "workloads", "schema"]),
 ];
@@ -33,8 +32,8 @@ const TASKS: [(Task, &[&str]); 4] = [
 enum Command {
     #[command(flatten)]
     Inspect(inspect::Inspect),
-    #[command(flatten)]
-    Travel(Travel),
+    /// Serve a page that plays a universe, in which you crash nodes, cut links and type SQL
+    Live(Box<live::Arguments>),
     #[command(flatten)]
     ScenarioFiles(scenario_files::Command),
     #[command(flatten)]
@@ -69,7 +68,7 @@ pub fn main() -> ExitCode {
 fn run(matches: &ArgMatches) -> anyhow::Result<u8> {
     match Command::from_arg_matches(matches)? {
         Command::Inspect(command) => command.run(),
-        Command::Travel(command) => command.run(),
+        Command::Live(arguments) => live::run(&arguments),
         Command::ScenarioFiles(command) => command.run(),
         Command::List(list) => list.print().map(|()| 0),
         Command::Model(arguments) => model::run(&arguments),

@@ -5,6 +5,7 @@ mod blame;
 pub(crate) mod compare;
 #[cfg(test)]
 mod examples;
+pub(crate) mod inside;
 mod last_steps;
 pub(crate) mod names;
 pub mod narrate;
@@ -15,3 +16,4 @@ pub(crate) mod race;
 pub(crate) mod recording;
 mod statements;
 pub(crate) mod text;
+pub(crate) mod whatif;

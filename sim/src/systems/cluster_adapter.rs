@@ -13,7 +13,7 @@ use sim_core::program;
 use sim_hardware::faults::names;
 
 use crate::explain::recording::Recording;
-use crate::explain::{odds, post_mortem, text};
+use crate::explain::{inside, odds, post_mortem, text, whatif};
 use crate::run::Cluster;
 use crate::search::sweep::guided_into;
 
@@ -25,6 +25,8 @@ pub(super) fn adapter() -> Adapter<Cluster> {
     adapter.sweep_guided = Some(|options, tally| Ok(guided_into(options, tally)?));
     adapter.show = text::show;
     adapter.page = post_mortem::page;
+    adapter.film = inside::film;
+    adapter.whatif = whatif::run;
     adapter.shrinks_in_workers = true;
     adapter.with_file = with_file;
     adapter.instrumented().on_database("orrery")

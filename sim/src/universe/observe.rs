@@ -6,6 +6,7 @@ use checkers::timestamps::Stamp;
 use scenarios::file::Application;
 use scenarios::streams::stream;
 use scenarios::{MessageKind, Target, When};
+use sim_core::in_words;
 use sim_harness::checks::messages;
 
 use super::orrery::{Orrery, OrreryNode};
@@ -28,7 +29,7 @@ impl Universe {
         let node = match OrreryNode::open(&self.system, 1, 0, engine::node::VERSION, &disk) {
             Ok(node) if node.repair() == Repair::Nothing => node,
             other => {
-                let why = other.map_or_else(|death| death.to_string(), |node| format!("{:?}", node.repair()));
+                let why = other.map_or_else(|death| death.to_string(), |node| in_words!("{:?}", node.repair()));
                 let message = format!("the files with which the nodes start do not open: {why}");
                 return self.report("versions", "earlier-files", message, Vec::new(), None);
             }

@@ -7,7 +7,7 @@ use scenarios::{Client as _, Failure, MAINTENANCE};
 use super::orrery::Orrery;
 use super::{Universe, tasks};
 use crate::run::verdict::{Finding, Verdict};
-use sim_core::event::What;
+use sim_core::event::{Outcome, What};
 
 /// Above the clients of any scenario, and far below those of the simulator.
 const FIRST_ID: u32 = 2_000;
@@ -29,16 +29,19 @@ impl Universe {
         let (universe, sql) = (Self::current(), sql.to_owned());
         tasks::spawn(tasks::UNIVERSE, async move {
             let mut client = Orrery::connect(universe.clone(), id);
+            let since_ns = Some(client.now());
             client.open_session().await;
             let answer = client.send(&sql).await;
             if may_write && answer.committed.is_none() && !matches!(answer.result, Err(Failure::Unknown { .. })) {
                 universe.visitors.writers.update(|writers| writers - 1);
             }
-            let words = match answer.result {
-                Ok(results) => results.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
-                Err(failure) => failure.to_string(),
+            let (outcome, words) = match answer.result {
+                Ok(results) => (Outcome::Ok, results.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")),
+                Err(failure @ Failure::Failed(_)) => (Outcome::Failed, failure.to_string()),
+                Err(failure @ Failure::Unknown { .. }) => (Outcome::Unknown, failure.to_string()),
             };
-            universe.film(None, What::Note { text: format!("the visitor's answer to {sql}: {words}") });
+            let text = format!("(a visitor) sends {sql} → {words}");
+            universe.film(None, What::Answer { client: id, outcome, text, since_ns });
         });
     }
 

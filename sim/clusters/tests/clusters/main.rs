@@ -153,6 +153,7 @@ fn a_browser_shows_faults_operations_and_logs() {
     let place = Place::with("");
     place.write("trace.json", SAMPLE);
     place.run(1, "report trace.json --out page.html");
+    place.expect(0, "whatif trace.json", "   1  at ");
     let options = [
         "--headless",
         "--no-sandbox",
@@ -170,7 +171,7 @@ fn a_browser_shows_faults_operations_and_logs() {
     };
     let output = open("chromium").or_else(|_| open("chromium-browser")).or_else(|_| open("google-chrome")).unwrap();
     let page = String::from_utf8(output.stdout).unwrap();
-    for part in [r#"<td class="log">&lt;/script&gt;n2</td>"#, r#"<td class="fault">"#, r#"<i class="blamed chosen""#] {
+    for part in ["| &lt;/script&gt;n2", "what-fault", r#""blamed":true"#] {
         assert!(page.contains(part), "{part}\n{page}");
     }
 }

@@ -9,8 +9,9 @@ use engine_base::probe::{self, Probe};
 
 use super::line::{Command, SweepCommand};
 use super::testing::Vicinity;
-use super::{Caption, Choices, Flag, Reports, Subjects, Sweep, Why, runs, say, showing};
+use super::{Caption, Choices, Flag, Reports, Subjects, Sweep, WhatIf, Why, runs, say, showing, whatif};
 use crate::brief::Detail;
+use crate::debug::{self, Film};
 use crate::directed::Ability;
 use crate::explanation::Explanation;
 use crate::hardware::faults::FaultName;
@@ -39,6 +40,10 @@ pub struct Adapter<S: System> {
     pub show: fn(&S::Scenario) -> Explanation,
     /// Plays a scenario, and returns its HTML for `report`.
     pub page: fn(&S::Scenario, &Caption) -> (String, Verdict),
+    /// Plays a scenario for `debug`.
+    pub film: fn(&S::Scenario) -> Film,
+    /// Runs the command `whatif`.
+    pub whatif: fn(&S::Scenario, &WhatIf) -> anyhow::Result<u8>,
     /// Whether `shrink` plays its candidates in other processes of this program, where it can end one that hangs.
     pub shrinks_in_workers: bool,
     /// Gives the story of a trace to an edited scenario file, for `replay --scenario` and `verify --scenario`.
@@ -71,6 +76,8 @@ pub(super) struct Offer {
     pub is_its_file: Option<fn(&[u8]) -> bool>,
     /// The value of `--on` that chooses it.
     pub database: Option<&'static str>,
+    /// The name of the subject in whose place this one plays a file with transactions.
+    pub transactions_of: Option<&'static str>,
 }
 
 impl Offer {
@@ -103,6 +110,7 @@ impl<S: System> Adapter<S> {
                 subcommand_advice: None,
                 is_its_file: None,
                 database: None,
+                transactions_of: None,
             },
             overrides,
             branching,
@@ -111,6 +119,8 @@ impl<S: System> Adapter<S> {
             sweep_guided: None,
             show: Explanation::of::<S>,
             page: page::of::<S>,
+            film: Film::of::<S>,
+            whatif: |scenario, arguments| whatif::run(Universe::of::<S>(scenario.clone()), arguments),
             shrinks_in_workers: false,
             with_file: |_, _| bail!("a trace of `{}` has no scenario file: leave out --scenario", S::NAME),
         }
@@ -143,6 +153,13 @@ impl<S: System> Adapter<S> {
     #[must_use]
     pub fn on_database(mut self, name: &'static str) -> Self {
         self.offer.database = Some(name);
+        self
+    }
+
+    /// Lets this subject play a scenario file with transactions that is meant for the subject of this name.
+    #[must_use]
+    pub fn for_transactions_on(mut self, name: &'static str) -> Self {
+        self.offer.transactions_of = Some(name);
         self
     }
 
@@ -349,6 +366,11 @@ impl<S: System> Subject for Adapter<S> {
             Command::Verify(verify) => verify.run(&files[0], &self.open_with(&files[0], verify.scenario.as_deref())?),
             Command::Report { out, .. } => self.report(&files[0], out),
             Command::Why(why) => self.why(&self.open(&files[0])?.scenario, why),
+            Command::Debug(arguments) => {
+                let (scenario, film) = (self.open(&files[0])?.scenario, self.film);
+                debug::run(arguments, &|| film(&scenario))
+            }
+            Command::Whatif(arguments) => (self.whatif)(&self.open(&files[0])?.scenario, arguments),
             Command::Test(_) | Command::Keep(_) => unreachable!("these need no types of the system"),
         }
     }

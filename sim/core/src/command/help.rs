@@ -27,7 +27,7 @@ const HEADINGS: [(Task, &str); 4] = [
 
 const SHARED: [(Task, &[&str]); 2] = [
     (Task::Search, &["sweep", "merge", "test"]),
-    (Task::Explain, &["replay", "shrink", "show", "report", "why", "verify", "keep"]),
+    (Task::Explain, &["replay", "shrink", "show", "report", "why", "verify", "keep", "debug", "whatif"]),
 ];
 
 const EXIT_CODES: &str = "Exit codes: 0 pass, 1 safety or a rule of your scenario file, 2 usage or machine, 3 liveness, \

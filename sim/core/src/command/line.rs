@@ -14,10 +14,12 @@ use super::keep::Keep;
 use super::memory::{Memory, MergedMemory, WorkerLimits};
 use super::testing::Testing;
 use super::verify::Verify;
-use super::{Choices, Merge, Reports, Shrink, Subjects, Sweep, Task, Why, help, refuse_same, runs, spare_input};
+use super::{
+    Choices, Merge, Reports, Shrink, Subjects, Sweep, Task, WhatIf, Why, help, refuse_same, runs, spare_input,
+};
 use crate::brief::Detail;
 use crate::saved::Saved;
-use crate::worker;
+use crate::{debug, worker};
 
 /// A whole program. All public fields have defaults.
 pub struct CommandLine {
@@ -119,6 +121,10 @@ pub(super) enum Command {
     },
     /// Plot the probability of a failure over time, and find when it became certain
     Why(Why),
+    /// Go to any moment of a trace, and look at the nodes
+    Debug(debug::Arguments),
+    /// Play a trace without a fault or with another one, and tell the first difference that matters
+    Whatif(WhatIf),
     /// Play a trace and its neighbours, and tell whether its bug is repaired
     Verify(Verify),
     /// Run directed tests, scenario files and kept traces, or folders of them
@@ -251,7 +257,10 @@ impl CommandLine {
                 refuse_same(path, out)?;
                 Saved::read(path)?
             }
-            Command::Show { path, .. } | Command::Why(Why { path, .. }) => Saved::read(path)?,
+            Command::Show { path, .. }
+            | Command::Why(Why { path, .. })
+            | Command::Debug(debug::Arguments { path, .. })
+            | Command::Whatif(WhatIf { path, .. }) => Saved::read(path)?,
         };
         all.of_trace(&trace)?.run(command, &[trace], all)
     }

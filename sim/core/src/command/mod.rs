@@ -19,6 +19,7 @@ mod subjects;
 mod sweeps;
 mod testing;
 mod verify;
+mod whatif;
 
 use std::path::Path;
 
@@ -36,6 +37,7 @@ pub use memory::Memory;
 pub use runs::refuse_same;
 pub use subjects::Subjects;
 pub use sweeps::{Output, seeds};
+pub use whatif::{ChangedOperation, Difference, WhatIf};
 
 /// Prints a list, or another result that is no verdict. A verdict is printed with [`say`], which cannot fail.
 pub fn print(text: &str) -> anyhow::Result<()> {

@@ -32,7 +32,7 @@ impl Subjects {
     /// The name of each subject that takes `--faults`, with its faults.
     pub fn faults(&self) -> impl Iterator<Item = (&'static str, Vec<FaultName>)> {
         let takers = self.offers().filter(|offer| offer.subcommand_advice.is_none() || !offer.faults.is_empty());
-        takers.map(|offer| (offer.name, offer.faults.clone()))
+        takers.filter(|offer| offer.transactions_of.is_none()).map(|offer| (offer.name, offer.faults.clone()))
     }
 
     /// Returns what draws the universe of a seed.
@@ -76,7 +76,7 @@ impl Subjects {
 
     /// The subjects that `--system` takes.
     pub(super) fn systems(&self) -> impl Iterator<Item = &Offer> {
-        self.offers().filter(|offer| offer.subcommand_advice.is_none())
+        self.offers().filter(|offer| offer.subcommand_advice.is_none() && offer.transactions_of.is_none())
     }
 
     fn named(&self, name: &str) -> Option<&dyn Subject> {
@@ -114,6 +114,7 @@ impl Subjects {
             })?,
             None => of_file.unwrap_or(&*self.0[0]),
         };
+        let subject = self.for_transactions(subject, choices)?.unwrap_or(subject);
         if let Some(database) = choices.text(Flag::On)
             && subject.offer().database != Some(database)
         {
@@ -121,6 +122,13 @@ impl Subjects {
         }
         subject.offer().check(choices)?;
         Ok(subject)
+    }
+
+    fn for_transactions(&self, named: &dyn Subject, choices: &Choices) -> anyhow::Result<Option<&dyn Subject>> {
+        let stands_in = |subject: &&dyn Subject| subject.offer().transactions_of == Some(named.offer().name);
+        let path = choices.text(Flag::Scenario).map(Path::new).filter(|path| path.is_file());
+        let Some((subject, path)) = self.0.iter().map(Box::as_ref).find(stands_in).zip(path) else { return Ok(None) };
+        Ok(table::top_keys(Saved::read(path)?.json()).iter().any(|key| key == "transaction").then_some(subject))
     }
 
     fn on_database(&self, name: &str) -> Result<&dyn Subject, String> {
@@ -167,7 +175,7 @@ impl Subjects {
 
 impl Offer {
     fn check(&self, choices: &Choices) -> anyhow::Result<()> {
-        let name = self.name;
+        let name = self.transactions_of.unwrap_or(self.name);
         if self.subcommand_advice.is_some() {
             bail!("--system {name} has a command of its own: see `{} {name} --help`", crate::program::command());
         }

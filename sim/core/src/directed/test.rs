@@ -1,7 +1,7 @@
 //! Reads the file of a directed test.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use engine_base::probe::{self, Probe};
 use serde::{Deserialize, Serialize};
@@ -140,6 +140,8 @@ impl Test {
     /// Those that `sim test` plays unless the file names others.
     pub const SEEDS: Range<u64> = 0..20;
 
+    pub const DURATIONS_US: RangeInclusive<u64> = 1_000_000..=LONGEST_US;
+
     /// Reads a file without transactions. `own` reads the further keys that the system takes.
     pub fn read<T>(
         ability: Ability,
@@ -150,11 +152,17 @@ impl Test {
     ) -> Result<(Self, Option<Selection>, T), Mistake> {
         table::read(path, content, &[&Self::KEYS[..], &["duration", "faults", "fault"], own_keys].concat(), |top| {
             let mut test = Self::of(ability, path, top, top.all("fault"))?;
-            let duration_us = top.get("duration", |item| item.duration(1_000_000..=LONGEST_US))?;
-            test.directions.duration_us = duration_us.map_or(test.directions.implied_duration_us(), |us| us as u32);
+            test.read_duration(top)?;
             let own = own(top, &mut test)?;
             Ok((test, top.get("faults", Item::faults)?, own))
         })
+    }
+
+    /// Reads the key `duration`, after the faults.
+    pub fn read_duration(&mut self, top: &Table<'_>) -> Result<(), Flaw> {
+        let duration_us = top.get("duration", |item| item.duration(Self::DURATIONS_US))?;
+        self.directions.duration_us = duration_us.map_or(self.directions.implied_duration_us(), |us| us as u32);
+        Ok(())
     }
 
     /// Reads the [keys](Self::KEYS) at the top of a file, and these faults.
@@ -163,7 +171,7 @@ impl Test {
             name if name == ability.system => Ok(()),
             name => Err(item.flaw(
                 format!("this file is for the system `{name}`, but it runs on `{}`", ability.system),
-                "leave out --system, or change this line; only `cluster` runs a file with transactions",
+                "leave out --system, or change this line; only `cluster` and `servers` run a file with transactions",
             )),
         })?;
         top.get("seeds", Self::seeds)?;

@@ -13,6 +13,7 @@ mod plain;
 use checkers::evidence::frame::{self, Parts};
 
 pub use data::{Comparison, Decisive, Edge, Fate, Operation, Report};
+pub use plain::data_of;
 pub(crate) use plain::of;
 
 const BODY: &str = include_str!("page.html");

@@ -1,6 +1,6 @@
 //! The page of any system, from its events alone.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Decisive, Operation, Report, render};
 use crate::command::Caption;
@@ -18,23 +18,27 @@ const FIRST_ID: u64 = 1 << 40;
 pub(crate) fn of<S: System>(scenario: &S::Scenario, caption: &Caption) -> (String, Verdict) {
     let run = Explanation::of::<S>(scenario);
     let suspects = suspects::lines::<S>(scenario, &run.report.outcome);
-    (render(&data(&run, suspects, caption)), run.report.outcome)
+    (render(&data_of(&run, suspects, caption)), run.report.outcome)
 }
 
-fn data(run: &Explanation, suspects: Vec<String>, caption: &Caption) -> Report {
+/// What the page shows of a run.
+pub fn data_of(run: &Explanation, suspects: Vec<String>, caption: &Caption) -> Report {
     let (seed, outcome, is_in_steps) = (run.report.seed, &run.report.outcome, run.is_in_steps());
     let mut events = run.events.clone();
     events.iter_mut().filter(|_| is_in_steps).for_each(|event| event.at_ns = event.n * STEP_NS);
     let found = outcome.finding().cloned().unwrap_or_else(Finding::nothing);
     let found_ns = if is_in_steps { found.event * STEP_NS } else { found.time_us * 1_000 };
-    let mut operations = operations(&events);
+    let blamed: BTreeSet<u64> = run.story.iter().filter(|it| it.blamed).map(|it| it.event).collect();
+    let mut operations = operations(&events, &blamed);
     if let Some(last) = operations.last_mut().filter(|last| is_in_steps && last.complete_ns == Some(found_ns)) {
         (last.blamed, last.why) = (true, "it is the last step before the failure".into());
     }
     let mut clients: Vec<u32> = operations.iter().map(|operation| operation.client).collect();
     clients.sort_unstable();
     clients.dedup();
-    let told = |it: &Event| Some(Sentence { at_ns: it.at_ns, event: it.n, text: sentence(it)?, blamed: false });
+    let told = |it: &Event| {
+        Some(Sentence { at_ns: it.at_ns, event: it.n, text: sentence(it)?, blamed: blamed.contains(&it.n) })
+    };
     let phase = |event: &Event| match event.what {
         What::Unrest => Some((event.at_ns, "faults".to_owned())),
         What::Peace => Some((event.at_ns, "recovery".to_owned())),
@@ -73,7 +77,7 @@ fn data(run: &Explanation, suspects: Vec<String>, caption: &Caption) -> Report {
 }
 
 /// Pairs each answer with the last request of its client.
-fn operations(events: &[Event]) -> Vec<Operation> {
+fn operations(events: &[Event], blamed: &BTreeSet<u64>) -> Vec<Operation> {
     let (mut all, mut open) = (Vec::<Operation>::new(), BTreeMap::new());
     let begin = |all: &mut Vec<Operation>, client, invoke_ns| {
         let (id, label) = (FIRST_ID + all.len() as u64, Some(format!("#{}", all.len() + 1)));
@@ -100,6 +104,9 @@ fn operations(events: &[Event]) -> Vec<Operation> {
                 operation.text =
                     if operation.text.is_empty() { text.clone() } else { format!("{}, and {text}", operation.text) };
                 (operation.outcome, operation.complete_ns) = (name.into(), Some(event.at_ns));
+                if blamed.contains(&event.n) {
+                    (operation.blamed, operation.why) = (true, "the evidence names it".into());
+                }
             }
             // It has the time of the operation that has passed it.
             What::Probe { .. } => continue,

@@ -2,7 +2,7 @@
 
 use engine_base::probe::Probe;
 use sim_core::machine::Invalid;
-use sim_core::report::Report;
+use sim_core::report::{Report, seconds};
 use sim_core::shrink::{Dimension, Shrinker, Size, with_other_seeds};
 use sim_core::{Description, Played, Purpose, System, isolation};
 
@@ -36,6 +36,15 @@ impl<N: Node> System for Nodes<N> {
 
     fn with_seed(scenario: Self::Scenario, seed: u64) -> Self::Scenario {
         Scenario { seed, ..scenario }
+    }
+
+    fn without_each_fault(scenario: &Self::Scenario) -> Vec<(String, Self::Scenario)> {
+        let without = |place| {
+            let mut other = scenario.clone();
+            let episode = other.faults.remove(place);
+            (format!("after {}: {episode} for {}", seconds(episode.at_us), seconds(episode.for_us)), other)
+        };
+        (0..scenario.faults.len()).map(without).collect()
     }
 
     fn describe(scenario: &Self::Scenario) -> Description {

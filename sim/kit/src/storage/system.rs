@@ -54,6 +54,10 @@ impl<E: Engine> System for Storage<E> {
         Plan { seed, ..scenario }
     }
 
+    fn without_each_fault(scenario: &Scenario) -> Vec<(String, Scenario)> {
+        scenario.without_each_fault()
+    }
+
     fn describe(scenario: &Scenario) -> Description {
         Description { name: Self::NAME, rows: scenario.rows() }
     }

@@ -1,5 +1,6 @@
 //! Checks that `orrery rescue` would save all that a node has applied.
 
+use sim_core::in_words;
 use std::ops::Bound::Unbounded;
 
 use checkers::Violation;
@@ -26,7 +27,7 @@ pub fn check(OrreryNode { node, disk, files, .. }: &OrreryNode) -> Option<Violat
     let (applied, last) = (node.machine().applied(), node.raft().last_index());
     let message = match disk.unseen(rescue) {
         Ok(rescued) if (applied..=last).contains(&rescued.applied) && rescued.logged == rescued.applied => return None,
-        Ok(rescued) => format!("a rescue gives {rescued:?}, but the node has applied {applied} of {last} entries"),
+        Ok(rescued) => in_words!("a rescue gives {rescued:?}, but the node has applied {applied} of {last} entries"),
         Err(error) => format!("a rescue fails, though the files are whole: {error}"),
     };
     let anomaly = "failed-rescue".into();

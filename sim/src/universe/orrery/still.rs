@@ -7,19 +7,11 @@ use engine::node::Wait;
 use engine::sql::locking::targets;
 use engine::storage::{self, Batch, Memory, Storage as _};
 use scenarios::Rows;
+use sim_core::debug::Part;
 
 use super::node::OrreryNode;
 use super::{ledger, postgres};
 use crate::universe::Universe;
-
-/// The part of a node that is asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
-    Log,
-    Locks,
-    Sessions,
-    Files,
-}
 
 pub(crate) fn table<const N: usize>(columns: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Rows {
     let mut table = Rows::default();
@@ -32,7 +24,7 @@ pub(crate) fn table<const N: usize>(columns: [&str; N], rows: impl IntoIterator<
 pub(crate) fn nodes(universe: &Universe) -> Rows {
     let row = |id: u8| {
         let Some(process) = universe.process(id) else {
-            return [&format!("n{id}"), "down", "", "", "", "", "", ""].map(str::to_owned);
+            return [&format!("n{id}"), "down", "", "", "", "", "", "", ""].map(str::to_owned);
         };
         let (node, paused) = (&process.borrow().node, if universe.node(id).is_paused() { ", paused" } else { "" });
         let raft = node.raft();
@@ -48,10 +40,10 @@ pub(crate) fn nodes(universe: &Universe) -> Rows {
             [raft.term(), raft.last_index(), raft.commit_index(), node.machine().applied(), node.connections() as u64]
                 .map(|number| number.to_string());
         let vote = raft.vote().map_or(String::new(), |id| format!("n{id}"));
-        [format!("n{id}"), role + paused, term, vote, last, commit, applied, sessions]
+        [format!("n{id}"), role + paused, term, vote, last, commit, applied, sessions, raft.members().to_string()]
     };
     table(
-        ["node", "role", "term", "vote", "last", "commit", "applied", "sessions"],
+        ["node", "role", "term", "vote", "last", "commit", "applied", "sessions", "members"],
         (1..=universe.scenario.nodes).map(row),
     )
 }

@@ -83,6 +83,7 @@ fn a_wish_leaves_the_past_as_it_was_and_is_part_of_the_trace() {
     assert_has(&peek(2, AT_NS + 500_000_000).1, &["n2 is down"]);
     assert_has(&peek(2, AT_NS).1, &["[[\"7\"]]"]);
     assert_has(&live.wish(&json!({"do": "fault", "at_ns": u64::MAX, "keys": "crash = 2"})).1, &["rewind"]);
+    assert_has(&live.wish(&json!({"do": "send", "at_ns": AT_NS, "node": 1, "sql": " "})).1, &["type a statement"]);
     // Money from nowhere breaks the workload's rule, and that is not the engine's fault.
     live.wish(&json!({"do": "send", "at_ns": AT_NS, "node": 1, "sql": "UPDATE accounts SET balance = balance + 1"}));
     folder.write("forged.json", live.get("/live.json"));
@@ -109,7 +110,8 @@ fn a_visitor_breaks_a_node_types_sql_and_rewinds_in_a_browser() {
     assert!(!tab.text("#nodes").contains("down") && tab.text("#checks").contains("nothing found so far"));
 
     tab.click("[data-key=crash]");
-    tab.wait("#said", |said| said.contains("crash = 1"));
+    tab.wait("#said", |said| said.contains("n1 ") && said.contains("is down for 1.0 s"));
+    assert!(tab.text("#nodes").contains("down"), "a crash shows in a paused run");
     tab.wait("#clock", |clock| (seconds(clock) - paused).abs() < 0.1);
     tab.click("#play");
     tab.wait("#nodes", |nodes| nodes.contains("down"));
@@ -141,6 +143,18 @@ fn a_visitor_breaks_a_node_types_sql_and_rewinds_in_a_browser() {
     tab.wait("#checks", |checks| checks.contains("nothing found so far"));
     tab.click("#undo");
     tab.wait("#said", |said| said.starts_with("undone: a visitor asks n1"));
+
+    tab.click("#restart");
+    tab.wait("#clock", |clock| seconds(clock) == 0.0);
+    assert_eq!(tab.evaluate("document.activeElement.tagName"), "BODY", "the space bar presses no button again");
+    tab.click("#added button");
+    tab.wait("#clock", |clock| (seconds(clock) - paused).abs() < 0.1);
+    tab.type_into("#sql", "SELECT * FROM generate_series(1, 500)");
+    tab.evaluate("document.getElementById('victim').value = 2");
+    tab.click("#peek");
+    tab.wait("#said", |said| said.contains("500 rows, of which these are the first 200"));
+    tab.click("#added button:last-child");
+    tab.wait("#said", |said| said.starts_with("undone: n1"));
 }
 
 #[test]

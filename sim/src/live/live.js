@@ -9,12 +9,16 @@ const kept = { t: 0, playing: true, said: '', fields: {}, ...JSON.parse(sessionS
 /** @type {Field[]} */
 const FIELDS = ['speed', 'victim', 'peer', 'lasting', 'sql'];
 
+/** Stands for the text of the last action, which only the next page knows. */
+const NEW_ACTION = 'the new action';
+
 /** For how many real seconds the window shows the past. */
 const PAST_SECONDS = 6;
+const SHOWN_ROWS = 200;
 
 const curtain = make('div', '');
 curtain.id = 'curtain';
-const answers = events.filter((event) => event.what === 'note' && event.text.startsWith("the visitor's answer"));
+const answers = events.filter((event) => event.what === 'answer');
 const verdictAt = run.passed ? END : run.found_ns;
 
 /** Whether the server has yet to answer. The time stands still meanwhile, or a wish would come too late. */
@@ -77,18 +81,55 @@ async function wish(body) {
   return null;
 }
 
+/** What the page says after its next load. */
+let toSay = '';
+
 /**
  * Changes the run, and loads it again.
  * @param {Wish} body
- * @param {string} said
+ * @param {string} said Without it, the page tells the new action.
  * @returns {Promise<void>}
  */
-async function alter(body, said) {
-  if (!(await wish(body))) return;
-  isWaiting = true;
-  const fields = Object.fromEntries(FIELDS.map((id) => [id, element(id).value]));
-  sessionStorage.setItem('live', JSON.stringify({ t: cursor.t, playing: kept.playing, said, fields }));
+async function alter(body, said = '') {
+  const answer = /** @type {{ at_ns?: number } | null} */ (await wish(body));
+  if (!answer) return;
+  [isWaiting, toSay] = [true, said || NEW_ACTION];
+  // An action comes a moment after the cursor, and must show in a paused run too.
+  setCursor(answer.at_ns ?? cursor.t);
   location.reload();
+}
+
+/** @returns {void} */
+function keepState() {
+  const fields = Object.fromEntries(FIELDS.map((id) => [id, element(id).value]));
+  sessionStorage.setItem('live', JSON.stringify({ t: cursor.t, playing: kept.playing, said: toSay, fields }));
+}
+
+/**
+ * @param {Added} action
+ * @returns {string}
+ */
+function told({ at_ns: at, text }) {
+  return `${clock(at ?? 0, 3)} s: ${text}`;
+}
+
+/**
+ * @param {number} action
+ * @returns {Promise<void>}
+ */
+function undo(action) {
+  return alter({ do: 'undo', action }, `undone: ${run.live.added[action].text}`);
+}
+
+/** @returns {void} */
+function listActions() {
+  run.live.added.forEach((action, number) => {
+    const [go, remove] = [make('button', '', told(action)), make('button', '', '×')];
+    remove.title = 'Undo this action';
+    go.addEventListener('click', () => travel(action.at_ns ?? 0));
+    remove.addEventListener('click', () => undo(number));
+    element('added').append(make('li', 'group joined', go, remove));
+  });
 }
 
 /** @type {() => number} */
@@ -103,7 +144,7 @@ const victim = () => Number(element('victim').value);
  */
 function addFault(keys, lasts) {
   const lasting = lasts && element('lasting').value ? `, for = "${element('lasting').value}"` : '';
-  return alter({ do: 'fault', at_ns: now(), keys: keys + lasting }, `${clock(cursor.t, 3)} s: ${keys}${lasting}`);
+  return alter({ do: 'fault', at_ns: now(), keys: keys + lasting });
 }
 
 /** @returns {Promise<void>} */
@@ -111,11 +152,12 @@ async function peek() {
   const [node, at] = [victim(), now()];
   const result = /** @type {Rows | null} */ (await wish({ do: 'peek', at_ns: at, node, sql: element('sql').value }));
   if (!result) return;
-  const lines = [result.columns, ...result.rows.slice(0, 200).map((row) => row.map((value) => value ?? 'NULL'))];
+  const lines = [result.columns, ...result.rows.slice(0, SHOWN_ROWS).map((row) => row.map((value) => value ?? 'NULL'))];
   const widths = result.columns.map((_, k) => Math.max(...lines.map((line) => line[k].length)));
   const table = lines.map((line) => line.map((cell, k) => cell.padEnd(widths[k])).join('  ').trimEnd());
   const count = result.rows.length === 1 ? '1 row' : `${grouped(result.rows.length)} rows`;
-  say([`n${node} at ${clock(at, 3)} s has ${count}:`, ...table].join('\n'));
+  const part = result.rows.length > SHOWN_ROWS ? `, of which these are the first ${SHOWN_ROWS}` : '';
+  say([`n${node} at ${clock(at, 3)} s has ${count}${part}:`, ...table].join('\n'));
 }
 
 /** @returns {void} */
@@ -125,7 +167,7 @@ function listenToVisitor() {
   press(element('play'), () => setPlaying(!kept.playing));
   press(element('restart'), () => travel(0));
   press(element('rewind'), () => travel(cursor.t - 1e9));
-  press(element('undo'), () => alter({ do: 'undo' }, `undone: ${/** @type {Added} */ (run.live.added.at(-1)).text}`));
+  press(element('undo'), () => undo(run.live.added.length - 1));
   press(element('heal'), () => addFault('heal = true', false));
   press(element('cut'), () => addFault(`partition = [[${victim()}], [${element('peer').value}]]`, true));
   for (const button of element('actions').children) {
@@ -146,12 +188,28 @@ function listenToVisitor() {
     const response = await fetch(`live.json?version=${run.live.version}`).catch(() => null);
     if (response && !response.ok) say(await response.text(), true);
   });
+  window.addEventListener('pagehide', keepState);
+  // After a click, the space bar must pause the run, and not press that button again.
+  element('live').addEventListener('click', (event) => {
+    if (event.detail > 0 && event.target instanceof HTMLButtonElement) event.target.blur();
+  });
   element('speed').addEventListener('change', () => travel(cursor.t));
   document.addEventListener('keydown', (event) => {
     if (event.key !== ' ' || /^(INPUT|SELECT|BUTTON)$/.test(/** @type {Element} */ (event.target).tagName)) return;
     event.preventDefault();
     setPlaying(!kept.playing);
   });
+}
+
+/**
+ * An error is told with the faults that its statement has met, because the seed has faults of its own.
+ * @param {FilmedEvent} answer
+ * @returns {void}
+ */
+function tellAnswer({ at_ns: at, since_ns: since, outcome, text }) {
+  const met = faults.filter((fault) => fault.kind !== 'statement' && fault.at <= at && fault.until >= (since ?? at));
+  const causes = outcome === 'ok' ? [] : met.map((fault) => `meanwhile, from ${clock(fault.at, 3)} s: ${fault.text}`);
+  say([`${clock(at, 3)} s: ${text}`, ...causes].join('\n'), outcome !== 'ok');
 }
 
 /** How many answers to the visitor had come at the last frame. */
@@ -171,7 +229,7 @@ function followCursor() {
   write(element('checks'), isJudged ? run.verdict_line : `${phase} · nothing found so far${checks ? ` by ${checks}` : ''}`);
   classify(element('checks'), isJudged && !run.passed ? 'bad' : '');
   const count = upTo(answers, cursor.t, atNs);
-  if (count > answered) say(`${clock(answers[count - 1].at_ns, 3)} s: ${answers[count - 1].text}`);
+  if (count > answered) tellAnswer(answers[count - 1]);
   answered = count;
 }
 
@@ -207,6 +265,9 @@ over.before(curtain);
 glides = false;
 listenToVisitor();
 setPlaying(kept.playing);
+const lastAction = run.live.added.at(-1);
+if (kept.said === NEW_ACTION) kept.said = lastAction ? told(lastAction) : '';
+listActions();
 say(kept.said || 'Pick a node and break it. Whatever you do happens at the cursor; drag the time line to rewind.');
 travel(kept.t);
 answered = upTo(answers, cursor.t, atNs);

@@ -1,9 +1,18 @@
-//! Prints rows as a table with aligned columns.
+//! Rows of texts, and how they are printed with aligned columns.
 
-use scenarios::Rows;
+use serde::Serialize;
 use unicode_width::UnicodeWidthStr as _;
 
-pub(crate) fn text(Rows { columns, rows, .. }: &Rows) -> String {
+#[derive(Default, Serialize)]
+pub struct Table {
+    pub columns: Vec<String>,
+    /// `None` is NULL.
+    pub rows: Vec<Vec<Option<String>>>,
+    /// The tag of a query, like `SELECT 1`.
+    pub tag: String,
+}
+
+pub(super) fn text(Table { columns, rows, .. }: &Table) -> String {
     let cell = |value: &Option<String>| value.as_deref().unwrap_or("NULL").replace(char::is_control, " ");
     let mut lines: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(cell).collect()).collect();
     lines.insert(0, columns.clone());

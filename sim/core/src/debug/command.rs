@@ -1,8 +1,8 @@
 //! The commands of the debugger, and how they are written.
 
-use scenarios::file::{parse_duration, suggest};
-
-use crate::universe::orrery::still::Part;
+use super::Part;
+use crate::file::parse_duration;
+use crate::hardware::spelling::suggest;
 
 pub(super) const HELP: &str = "\
 Move:

@@ -6,15 +6,17 @@
 
 mod http;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use clap::Args;
+use engine::sql::client::statements;
 use scenarios::file::parse_fault;
 use scenarios::{Fault, FaultKind, Scenario, When};
 use serde::Deserialize;
 use serde_json::json;
 use sim_core::command::{Caption, Choices, print};
+use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 use sim_core::{System as _, program};
 
@@ -22,7 +24,7 @@ use self::http::{Asked, Page, Server};
 use crate::explain::narrate::moment;
 use crate::explain::post_mortem;
 use crate::explain::recording::Recording;
-use crate::systems::{Cluster, cluster_overrides, other_system};
+use crate::systems::{Cluster, cluster_overrides, other_system, subjects};
 use sim_core::host::stacks;
 use sim_core::page as html;
 
@@ -46,23 +48,13 @@ pub(crate) struct Arguments {
 #[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
 enum Wish {
     /// `keys` are those of a fault in a scenario file, without its time.
-    Fault {
-        at_ns: u64,
-        keys: String,
-    },
+    Fault { at_ns: u64, keys: String },
     /// A new client sends SQL to a node.
-    Send {
-        at_ns: u64,
-        node: u8,
-        sql: String,
-    },
+    Send { at_ns: u64, node: u8, sql: String },
     /// A query runs on a copy of a node's replica.
-    Peek {
-        at_ns: u64,
-        node: u8,
-        sql: String,
-    },
-    Undo,
+    Peek { at_ns: u64, node: u8, sql: String },
+    /// Takes an action back. They count from 0, and the last one is the default.
+    Undo { action: Option<usize> },
 }
 
 struct Visit {
@@ -73,13 +65,13 @@ struct Visit {
     version: u64,
 }
 
-pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> anyhow::Result<u8> {
+pub(crate) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> anyhow::Result<u8> {
     ensure!(
         overrides.system.as_ref().is_none_or(|name| name == Cluster::NAME),
         "the live view shows a cluster: leave out --system"
     );
     let scenario = match trace {
-        Some(path) => super::load_cluster(path)?,
+        Some(path) => load(path)?,
         None => draw(*seed, overrides)?,
     };
     let server = Server::bind(port.unwrap_or(0))?;
@@ -89,6 +81,17 @@ pub(super) fn run(Arguments { trace, seed, overrides, port }: &Arguments) -> any
     let serve = || server.serve(|asked| visit.answer(asked));
     std::thread::scope(|scope| drop(stacks::spawn(scope, "live", stacks::ANY_STATEMENT, serve)));
     Ok(0)
+}
+
+fn load(path: &Path) -> anyhow::Result<Scenario> {
+    let file = Saved::read(path)?;
+    let system = subjects().name_of(&file)?;
+    ensure!(
+        system == Cluster::NAME,
+        "{} is of the system `{system}`, and this command needs a cluster of Orrery's simulated nodes: try `sim debug`",
+        path.display()
+    );
+    Ok(Trace::<Cluster>::parse(&file)?.scenario)
 }
 
 /// The same universe as `sim --seed` with these options plays.
@@ -147,6 +150,9 @@ impl Visit {
     fn grant(&mut self, wish: Wish) -> Result<serde_json::Value, String> {
         let mut scenario = self.recording.scenario.clone();
         let (at_ns, kind) = match wish {
+            Wish::Peek { sql, .. } | Wish::Send { sql, .. } if statements(&sql).is_empty() => {
+                return Err("type a statement first, like SELECT 1".to_owned());
+            }
             Wish::Peek { at_ns, node, sql } => {
                 if !(1..=scenario.nodes).contains(&node) {
                     return Err(format!("there is no node {node}"));
@@ -155,9 +161,10 @@ impl Visit {
                 let rows = self.recording.replica(place, node)?.query(&sql, self.recording.footage.film[place].at_ns);
                 return rows.map(|rows| json!(rows)).map_err(|error| error.to_string());
             }
-            Wish::Undo => {
-                self.added = self.added.checked_sub(1).ok_or("there is nothing to undo")?;
-                scenario.faults.pop();
+            Wish::Undo { action } => {
+                let action = action.or(self.added.checked_sub(1)).filter(|action| *action < self.added);
+                scenario.faults.remove(scenario.faults.len() - self.added + action.ok_or("there is nothing to undo")?);
+                self.added -= 1;
                 (self.recording, self.version) = (Recording::of(scenario), self.version + 1);
                 return Ok(json!({}));
             }
@@ -178,7 +185,7 @@ impl Visit {
         scenario.validate().map_err(|error| error.to_string())?;
         (self.recording, self.added) = (Recording::of(scenario), self.added + 1);
         self.version += 1;
-        Ok(json!({}))
+        Ok(json!({"at_ns": us * 1_000}))
     }
 
     /// From this time on, no fault happens.
