@@ -3,6 +3,7 @@
 //! A commit is *promised* once it was acknowledged, or once any thread has seen it. Each later snapshot must have it, also
 //! after a crash.
 
+use sim_core::in_words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::counter;
@@ -181,7 +182,7 @@ fn compare(table: &str, found: &Rows, expected: &Rows) -> Result<(), Broken> {
     else {
         return Ok(());
     };
-    let shown = |rows: &Rows| rows.get(place).map_or("no more rows".into(), |row| format!("the row {row:?}"));
+    let shown = |rows: &Rows| rows.get(place).map_or("no more rows".into(), |row| in_words!("the row {row:?}"));
     let message =
         format!("{table} has {}, where the journal of the same snapshot implies {}", shown(&found), shown(expected));
     Err(broken(TABLES, "partial-transaction", message))

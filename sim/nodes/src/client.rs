@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use engine::node::protocol::{Body, ClientId, Reply, ReplyBody, Request, next_transaction};
 use engine::sql::{self, Output, SqlState};
 use sim_core::event::{Outcome, What};
+use sim_core::in_words;
 use sim_core::record::Record;
 
 use super::machine::{SKEW_ROUNDS, true_time};
@@ -251,7 +252,7 @@ impl Client {
             };
             context
                 .model
-                .require(committed.is_some() || !has_effects, "no-commit", || format!("{id:?} has no commit"))?;
+                .require(committed.is_some() || !has_effects, "no-commit", || in_words!("{id:?} has no commit"))?;
             context.model.settle(id, committed.map(|index| (index, output)))?;
         }
         if let Some(index) = committed {
@@ -288,7 +289,7 @@ impl Client {
     fn fail(&mut self, error: &sql::Error, context: &mut Context<'_>) -> Result<(), Broken> {
         let statement = self.operation.statements[0];
         if !self.expects(statement, error.state, context) {
-            let message = format!("c{} has got an error that nothing explains: {error}, for {statement:?}", self.id);
+            let message = in_words!("c{} has got an error that nothing explains: {error}, for {statement:?}", self.id);
             return Err(Broken::safety("errors", error.state.code(), message));
         }
         let is_known = error.state != SqlState::STATEMENT_COMPLETION_UNKNOWN;
@@ -353,7 +354,7 @@ impl Operation {
             _ => return Ok(()),
         };
         model.require(possible.contains(&position), "wrong-snapshot", || {
-            format!("{statement:?} reads at {position}, outside of {possible:?}")
+            in_words!("{statement:?} reads at {position}, outside of {possible:?}")
         })?;
         let mut counters = model.states[position as usize].counters;
         for change in self.effects.iter().flat_map(|effects| &effects.changes) {
@@ -362,7 +363,8 @@ impl Operation {
         let expected: Vec<[i64; 2]> = (0..).zip(counters).filter(|(_, value)| *value > 0).map(Into::into).collect();
         let mut found = integers(output).as_chunks::<2>().0.to_vec();
         found.sort_unstable();
-        model
-            .require(found == expected, "wrong-rows", || format!("position {position} has {expected:?}, not {found:?}"))
+        model.require(found == expected, "wrong-rows", || {
+            in_words!("position {position} has {expected:?}, not {found:?}")
+        })
     }
 }

@@ -1,5 +1,6 @@
 //! A machine with its disk, and the process that hosts its node.
 
+use sim_core::in_words;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -267,8 +268,9 @@ impl Process {
             return Ok(());
         };
         let sent: Vec<u64> = positions.filter_map(|position| model.states[position as usize].notifier).collect();
-        model
-            .require(heard == sent, "misheard", || format!("up to {applied}, a listener hears {heard:?}, not {sent:?}"))
+        model.require(heard == sent, "misheard", || {
+            in_words!("up to {applied}, a listener hears {heard:?}, not {sent:?}")
+        })
     }
 
     pub fn output(&mut self) -> impl Iterator<Item = Packet> {

@@ -3,6 +3,7 @@
 //! A *reference replica* applies each entry as soon as any node has. It never restarts and never installs a snapshot, so each node
 //! must have the same data as it has. The counters do not come from its store, but from what the clients have asked for.
 
+use sim_core::in_words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::mvcc::Store;
@@ -154,7 +155,7 @@ impl Model {
             }
             Some(Intent::Transaction(effects)) => effects.clone(),
             None => {
-                let message = format!("entry {index} commits {id:?}, which has failed or committed before");
+                let message = in_words!("entry {index} commits {id:?}, which has failed or committed before");
                 return Err(Broken::safety(CHECKER, "decided-twice", message));
             }
         };
@@ -164,7 +165,7 @@ impl Model {
         for change in effects.changes {
             let found = std::mem::replace(&mut state.counters[change.key], change.after);
             self.require(found == change.before, "lost-update", || {
-                format!("entry {index} commits {change:?} on {found}")
+                in_words!("entry {index} commits {change:?} on {found}")
             })?;
         }
         Ok(())
@@ -182,7 +183,7 @@ impl Model {
         }
         let logged = self.commits.remove(&id);
         let logged = logged.as_ref().map(|(index, output)| (*index, output));
-        self.require(told == logged, "wrong-outcome", || format!("the commit of {id:?} is {logged:?}, not {told:?}"))
+        self.require(told == logged, "wrong-outcome", || in_words!("the commit of {id:?} is {logged:?}, not {told:?}"))
     }
 
     pub fn take_sequence_values(&mut self, output: &Output, count: usize) -> Result<(), Broken> {

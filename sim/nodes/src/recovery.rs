@@ -6,6 +6,7 @@
 use engine::node::NEXT_VERSION;
 
 use sim_core::event::What;
+use sim_core::in_words;
 
 use super::Broken;
 use super::machine::{ELECTION_TICKS, FaultEnds, TICK_ROUNDS};
@@ -165,7 +166,7 @@ impl World<'_> {
             Obstacle::Behind(id) => ("behind", format!("n{id} has not caught up")),
             Obstacle::Request(client) => {
                 let waits: Vec<_> = self.nodes().filter_map(|node| Some((node.id(), node.wait_of(*client)?))).collect();
-                ("unanswered", format!("c{client} has no answer, and waits on the nodes for {waits:?}"))
+                ("unanswered", in_words!("c{client} has no answer, and waits on the nodes for {waits:?}"))
             }
             Obstacle::Forgery(id) => ("forgery", format!("n{id} serves or leads with a forged row")),
             Obstacle::Backup(id) => ("backup", format!("a backup of n{id} has not ended")),

@@ -10,6 +10,7 @@ use engine::sql::ParsedStatements;
 use sim_core::branch::PendingBranch;
 use sim_core::directed::Director;
 use sim_core::event::What;
+use sim_core::in_words;
 use sim_core::record::Record;
 use sim_harness::standing::Standing;
 
@@ -286,7 +287,7 @@ impl<'a> World<'a> {
             Err(error) => return self.judge_end(id, &error),
         };
         if *process.node.repaired() != Repair::Nothing && !machine.is_damaged {
-            let message = format!("n{id} has lost data that no fault has damaged: {:?}", process.node.repaired());
+            let message = in_words!("n{id} has lost data that no fault has damaged: {:?}", process.node.repaired());
             return Err(Broken::safety("durability", "corruption", message));
         }
         monitor::opened(&mut self.monitor, &process.node)?;

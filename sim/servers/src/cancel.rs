@@ -1,5 +1,6 @@
 //! The trial of cancel requests, which come on connections of their own, and of the timeout of an idle transaction.
 
+use sim_core::in_words;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken>
     let mut waiter = Connection::open(world, &other).await?;
     let answer = lock_while_cancelling(world, &other, &mut waiter, true).await;
     let is_cancelled = answer.as_ref().is_err_and(|failure| failure.state() == Some(SqlState::QUERY_CANCELED));
-    require(is_cancelled, || format!("a cancelled wait has given {answer:?}"))?;
+    require(is_cancelled, || in_words!("a cancelled wait has given {answer:?}"))?;
     waiter.query("ROLLBACK").await?;
     holder.query("COMMIT").await?;
     Ok(())

@@ -3,6 +3,7 @@
 //! A departure combines what the client has, what it is in the middle of, its last bytes, and whether it hangs up or an operator
 //! terminates its session. In each case the session must end soon, give everything up, and commit nothing.
 
+use sim_core::in_words;
 use std::time::Duration;
 
 use engine_postgres::driver::encode;
@@ -53,7 +54,7 @@ pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken>
     operator.query("CREATE TABLE unfinished (k int)").await?;
     for _ in 0..DEPARTURES {
         let departure = Departure::draw(world);
-        world.record.note(format!("a client leaves: {departure:?}"));
+        world.record.note(in_words!("a client leaves: {departure:?}"));
         departure.play(world, machine, &mut operator).await?;
     }
     Ok(operator.query("DROP TABLE unfinished").await.map(drop)?)

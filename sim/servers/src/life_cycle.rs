@@ -1,5 +1,6 @@
 //! The trials in which an operator replaces or moves nodes, makes a mistake with a directory, or loses a new node.
 
+use sim_core::in_words;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -66,8 +67,8 @@ pub(super) async fn failed_join(world: &Rc<World>, member: &Machine) -> Result<(
     joiner.join.fatal_step.set(Some(step));
     world.start(&joiner);
     world.within(45, async || !joiner.is_running()).await;
-    let id = joiner.join.died_as.get().ok_or_else(|| Broken(format!("a join does not reach the step {step:?}")))?;
-    world.record.note(format!("n{} has died for good as node {id}, at the step {step:?}", joiner.number));
+    let id = joiner.join.died_as.get().ok_or_else(|| Broken(in_words!("a join does not reach the step {step:?}")))?;
+    world.record.note(in_words!("n{} has died for good as node {id}, at the step {step:?}", joiner.number));
     joiner.discard();
     write(world, member, "after a failed join").await?;
     let is_removed = async || world.remote(member).remove(id).await.is_ok();

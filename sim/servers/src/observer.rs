@@ -10,6 +10,7 @@ use engine::node::{Ready, Repair};
 use engine::raft::Role;
 use madsim::time::sleep;
 use server::hosting::Observer;
+use sim_core::in_words;
 use sim_core::machine::scaled;
 
 use super::hold::Hold;
@@ -92,7 +93,7 @@ impl ProcessObserver {
             world.record.fail(world.violation(Verdict::Safety, "durability", "unnoticed-loss", message));
         }
         if has_lost && machine.health.is_intact() && !machine.is_odd.get() {
-            let message = format!("n{} has lost data that no fault has damaged: {repair:?}", machine.number);
+            let message = in_words!("n{} has lost data that no fault has damaged: {repair:?}", machine.number);
             world.record.fail(world.violation(Verdict::Safety, "durability", "corruption", message));
         }
     }

@@ -1,5 +1,6 @@
 //! The trials in which one node disagrees with the others: about the log, the data, or the time.
 
+use sim_core::in_words;
 use std::collections::BTreeSet;
 use std::ops::Bound::Unbounded;
 use std::rc::Rc;
@@ -47,7 +48,7 @@ async fn require_first_answer(world: &Rc<World>, machine: &Rc<Machine>, expected
     };
     world.within(45, answers).await;
     require(answer.as_deref() == Some(expected), || {
-        format!("n{} reads {answer:?} instead of {expected}", machine.number)
+        in_words!("n{} reads {answer:?} instead of {expected}", machine.number)
     })
 }
 
@@ -169,7 +170,7 @@ async fn require_past(world: &World, as_of: AsOf, expected: &str, may_refuse: bo
         let is_right = answer.as_ref().is_ok_and(|value| value == expected)
             || may_refuse && fails_with(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE)
             || world.scenario.retention < 1_000 && fails_with(SqlState::SNAPSHOT_TOO_OLD);
-        require(is_right, || format!("as of {as_of}, n{} reads {answer:?} instead of {expected}", machine.number))?;
+        require(is_right, || in_words!("as of {as_of}, n{} reads {answer:?} instead of {expected}", machine.number))?;
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 //!
 //! One trial has all resources, because the calm before and after a trial costs more than its parts do.
 
+use sim_core::in_words;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -77,14 +78,14 @@ async fn flood(
     let refusal = Backend::decode(&mut refusal[..].into());
     let state = SqlState::TOO_MANY_CONNECTIONS.to_string();
     let is_refused = matches!(&refusal, Ok(Some(Backend::Error(fields))) if fields.get(b'C') == Some(&*state));
-    require(is_refused, || format!("a client beyond the limit of open files has got {refusal:?} instead of 53300"))?;
+    require(is_refused, || in_words!("a client beyond the limit of open files has got {refusal:?} instead of 53300"))?;
     require_operator_ports(world, machine).await
 }
 
 async fn require_operator_ports(world: &World, machine: &Machine) -> Result<(), Broken> {
     let patience = Duration::from_secs(10);
     let status = world.runtime.timeout(patience, world.remote(machine).status()).await;
-    require(matches!(status, Some(Ok(_))), || format!("the peer port answers {status:?}"))?;
+    require(matches!(status, Some(Ok(_))), || in_words!("the peer port answers {status:?}"))?;
     let (mut socket, mut response) = (dial(world, machine.metrics_address()).await?, String::new());
     let ask = async {
         socket.write_all(b"GET /health HTTP/1.1\r\n\r\n").await?;
@@ -111,7 +112,7 @@ async fn hoard_memory(world: &World, machine: &Machine, resident: &mut Connectio
     let sorted =
         resident.query("SELECT g FROM generate_series(100, 199) g ORDER BY repeat(g::text, 5000) DESC").await?;
     let expected: Vec<_> = (100..200).rev().map(|number: u32| number.to_string()).collect();
-    require(sorted == expected, || format!("a sort with little memory has given {sorted:?}"))?;
+    require(sorted == expected, || in_words!("a sort with little memory has given {sorted:?}"))?;
     let hoard = async {
         for number in 0..=MEMORY / ROW {
             hoarders[number % 3].query(&declare(number)).await?;

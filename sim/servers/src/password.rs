@@ -1,5 +1,6 @@
 //! The trial of a forgotten password, and the control socket through which an operator resets it.
 
+use sim_core::in_words;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,7 +50,7 @@ pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken>
         let answer = remote.reset_password(password).await;
         let is_refused =
             matches!(answer, Err(OperatorError::Refused(_))) && witness.query(stored).await? == [&*forgotten];
-        require(is_refused, || format!("a reset of the password {what} was not refused: {answer:?}"))?;
+        require(is_refused, || in_words!("a reset of the password {what} was not refused: {answer:?}"))?;
     }
 
     control.reset_password(&new).await.map_err(|error| Broken(format!("the password was not reset: {error}")))?;

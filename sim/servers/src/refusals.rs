@@ -1,5 +1,6 @@
 //! The trials of what the manual promises to refuse: orders that would harm the cluster, and a start on a log that was cut short.
 
+use sim_core::in_words;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ pub(super) async fn last_majority(world: &Rc<World>) -> Result<(), Broken> {
     let [asked, removed] = [(); 2].map(|()| &running[world.below(running.len())]);
     let answer = world.remote(asked).remove(removed.id.get().expect("a member has an id")).await;
     let is_refused = matches!(answer, Err(OperatorError::Refused(_)));
-    require(is_refused, || format!("a removal that leaves no majority has got {answer:?}"))?;
+    require(is_refused, || in_words!("a removal that leaves no majority has got {answer:?}"))?;
     write(world, asked, "not removed").await
 }
 

@@ -7,6 +7,7 @@
 //!
 //! No server may end meanwhile, which `machines` sees to.
 
+use sim_core::in_words;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -252,7 +253,7 @@ impl Table<'_> {
     fn check(&self, machine: &Machine, count: &[String]) -> Result<(), Broken> {
         let (number, rows) = (machine.number, self.rows);
         require(count == [rows.to_string()], || {
-            format!("n{number} counts {count:?} rows, and {rows} were acknowledged")
+            in_words!("n{number} counts {count:?} rows, and {rows} were acknowledged")
         })
     }
 }

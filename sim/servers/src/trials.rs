@@ -26,6 +26,7 @@ use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
 use super::{cancel, departure, lagging, life_cycle, odd_node, overload, password, refusals, reload};
 use crate::mixed::Failure;
+use sim_core::in_words;
 use sim_core::verdict::Verdict;
 use sim_hardware::disk::SimDisk;
 use sim_hardware::draw::{Draw, chance};
@@ -371,7 +372,7 @@ async fn oversized(world: &World, machine: &Machine) -> Result<(), Broken> {
     let insert = "CREATE TABLE oversized AS SELECT repeat('x', 9 << 20) AS a, repeat('y', 8 << 20) AS b";
     let answer = Connection::open(world, machine).await?.query(insert).await;
     let is_refused = answer.as_ref().is_err_and(|failure| failure.state() == Some(SqlState::PROGRAM_LIMIT_EXCEEDED));
-    require(is_refused, || format!("a row of 17 MiB has got {answer:?} instead of 54000"))
+    require(is_refused, || in_words!("a row of 17 MiB has got {answer:?} instead of 54000"))
 }
 
 async fn expiry(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {

@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use engine::disk::Disk;
 use engine::storage::{AnyStorage, Batch, Checkpoint, Error, Flushing, Progress, Storage, closed};
+use sim_core::in_words;
 use sim_core::machine::{Damage, Ending};
 use sim_core::tasks;
 use sim_core::threads::scheduled;
@@ -163,7 +164,7 @@ impl<'a, 'run> Process<'a, 'run> {
         if after.reads - before.reads == after.misses - before.misses && after.cached_bytes <= after.capacity_bytes {
             return Ok(());
         }
-        Err(self.run.wrong(READS, "wrong-count", format!("{operation} has changed {before:?} to {after:?}")))
+        Err(self.run.wrong(READS, "wrong-count", in_words!("{operation} has changed {before:?} to {after:?}")))
     }
 
     fn apply(&mut self, writes: &[Write]) -> Result<Ending, Stop> {
@@ -316,7 +317,7 @@ impl<'a, 'run> Process<'a, 'run> {
         if status.garbage_disk_size() <= slack {
             return Ok(());
         }
-        Err(self.run.wrong(READS, "garbage-left", format!("the store has shrunk, and reports {status:?}")))
+        Err(self.run.wrong(READS, "garbage-left", in_words!("the store has shrunk, and reports {status:?}")))
     }
 
     fn check_status(&self) -> Result<(), Stop> {

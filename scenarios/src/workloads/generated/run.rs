@@ -9,6 +9,7 @@ use checkers::relational::{Answer, Database, Ending, Rows, SQLSTATES, Statement,
 use checkers::tables::Isolation;
 use engine::sql::types::Value;
 use engine::sql::{Output, SqlState};
+use sim_core::in_words;
 
 use super::super::run::backoff_us;
 use super::super::session::{Ended, Finish, Session, Stop};
@@ -95,10 +96,10 @@ async fn attempt<C: Client>(
         Ending::Fails(errors) => (None, &errors[..]),
     };
     let (is_right, found) = match session.attempt_any("COMMIT", &[], is_modelled).await? {
-        Ok(output) => (Some(&output) == expected.as_ref(), format!("{output:?}")),
+        Ok(output) => (Some(&output) == expected.as_ref(), in_words!("{output:?}")),
         Err(error) => (errors.contains(&error.state.code()), format!("error {}: {error}", error.state.code())),
     };
-    let expected = expected.map_or_else(|| format!("error {}", errors.join(" or ")), |output| format!("{output:?}"));
+    let expected = expected.map_or_else(|| format!("error {}", errors.join(" or ")), |output| in_words!("{output:?}"));
     judge(session, is_right, "wrong-commit", || format!("COMMIT: the answer is {found}, and not {expected}"))
 }
 

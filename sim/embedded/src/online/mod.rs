@@ -7,6 +7,7 @@
 mod objects;
 mod statements;
 
+use sim_core::in_words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use engine::database::Session;
@@ -128,7 +129,7 @@ impl Tables {
         found.sort_unstable();
         let expected = Vec::from_iter(expected);
         if found != expected {
-            let message = format!("the stamps with k and u are {found:?}, where the journal implies {expected:?}");
+            let message = in_words!("the stamps with k and u are {found:?}, where the journal implies {expected:?}");
             return Err(broken(TABLES, "partial-transaction", message));
         }
         self.check_objects()
@@ -145,7 +146,7 @@ impl Tables {
                         children.iter().filter_map(|row| Some([key(row)?, row.k].map(Some))).collect();
                     expected.sort_unstable();
                     if entries[&name] != expected {
-                        let message = format!("{name} has {:?}, and its table {expected:?}", entries[&name]);
+                        let message = in_words!("{name} has {:?}, and its table {expected:?}", entries[&name]);
                         return Err(broken(TABLES, "wrong-index", message));
                     }
                     !is_unique || expected.is_sorted_by(|a, b| a[0] < b[0])
@@ -153,7 +154,7 @@ impl Tables {
             };
             if !holds {
                 let message =
-                    format!("{name} is valid, but the children are {children:?}, and the parents {parents:?}");
+                    in_words!("{name} is valid, but the children are {children:?}, and the parents {parents:?}");
                 return Err(broken(TABLES, "violated-constraint", message));
             }
         }

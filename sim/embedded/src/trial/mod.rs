@@ -18,6 +18,7 @@ use engine::knob;
 use engine::mvcc::{self, Count, Export, Isolation, Part, Read, Snapshot, Transaction as _, Txn, Version, View};
 use engine::storage::Storage as _;
 use engine_base::latch::{Latch, schedule};
+use sim_core::in_words;
 use sim_core::machine::scaled;
 use sim_core::threads;
 use sim_harness::knobs::Knobs;
@@ -178,11 +179,11 @@ impl Trial {
     fn run(mut self) -> Result<()> {
         for number in 1..=STEPS {
             let step = self.steps.choose(&mut self.dice);
-            self.step(step).with_context(|| format!("step {number} of the host {:?} is {step:?}", self.host))?;
+            self.step(step).with_context(|| in_words!("step {number} of the host {:?} is {step:?}", self.host))?;
             if self.history.has_retired() {
                 for _ in 0..STEPS_AFTER_RETIREMENT {
                     let step = choose(&mut self.dice, &AFTER_RETIREMENT);
-                    self.step(step).with_context(|| format!("{step:?} after step {number} has retired a table"))?;
+                    self.step(step).with_context(|| in_words!("{step:?} after step {number} has retired a table"))?;
                 }
                 break;
             }

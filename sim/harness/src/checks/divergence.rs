@@ -3,6 +3,7 @@
 //! Each version has the position of the entry that wrote it. So the oldest version that two stores do not share is where they
 //! parted, unless garbage collection has removed an older one since.
 
+use sim_core::in_words;
 use std::collections::BTreeMap;
 
 use engine::mvcc::{self, Store, Stored};
@@ -41,7 +42,7 @@ impl Listing {
             Stored::Stage { id, part: None } => format!("in the state of stage {id}"),
             Stored::Watermark => "in the watermark".to_owned(),
             Stored::Other(key) => format!("in the metadata {}", key.escape_ascii()),
-            unknown => format!("in {unknown:?}"),
+            unknown => in_words!("in {unknown:?}"),
         };
         let [here, there] = [self, other].map(|listing| listing.describe(first));
         Some(format!(

@@ -8,6 +8,7 @@
 //! 4 | ' 700 1210' | 2 | 4   | '00001210' 4 times
 //! ```
 
+use sim_core::in_words;
 use std::ops::RangeInclusive;
 
 use engine_postgres::driver::TextResult;
@@ -142,7 +143,7 @@ impl Table {
         let mut lists = Vec::new();
         for row in &result.rows {
             let Some((k, list)) = parse_row(row).filter(|(k, list)| row[2..] == derived_columns(*k, list)) else {
-                return Err(session.violation("torn-row", &format!("nobody has written {row:?} to {}", self.name())));
+                return Err(session.violation("torn-row", &in_words!("nobody has written {row:?} to {}", self.name())));
             };
             lists.push((self.key(k), list));
         }

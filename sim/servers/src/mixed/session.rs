@@ -1,6 +1,7 @@
 //! A client of the mixed workload. It runs operations, judges their errors, and tracks what its open transaction has done.
 
 use sim_core::event::{self, What};
+use sim_core::in_words;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -411,7 +412,7 @@ impl<'m, 'd> Session<'m, 'd> {
         }
         operations.extend(self.effects.appends.drain(..).map(|(key, element)| Micro::Append { key, element }));
         let id = self.mix.history.borrow_mut().add(begun_ns, self.mix.database.now_ns(), outcome, operations);
-        self.note(&format!("its commit T{id} is {outcome:?}"));
+        self.note(&in_words!("its commit T{id} is {outcome:?}"));
     }
 
     /// The view of the next statement.
@@ -431,7 +432,7 @@ impl<'m, 'd> Session<'m, 'd> {
     pub fn saw(&mut self, view: &View, lists: &[(u64, List)], is_protected: bool) -> Result<(), Failure> {
         if let [(key, list), ..] = lists {
             let end = &list[list.len().saturating_sub(3)..];
-            self.note(&format!("in T{}, list {key} has {}, ending with {end:?}", view.snapshot.0, list.len()));
+            self.note(&in_words!("in T{}, list {key} has {}, ending with {end:?}", view.snapshot.0, list.len()));
         }
         for (key, list) in lists {
             let own = view.own.get(key).map_or(&[][..], Vec::as_slice);
@@ -469,7 +470,7 @@ impl<'m, 'd> Session<'m, 'd> {
         for (key, list) in &mut before {
             let last = list.pop();
             self.require(last == Some(element), "own-write", || {
-                format!("list {key} ends with {last:?}, not {element}")
+                in_words!("list {key} ends with {last:?}, not {element}")
             })?;
         }
         self.saw(&view, &before, true)?;

@@ -9,6 +9,7 @@ use super::history::List;
 use super::lists::parse_row;
 use super::session::Session;
 use super::{Failure, Request};
+use sim_core::in_words;
 
 pub const SETUP: &str = "CREATE TABLE versions (k int PRIMARY KEY, items text NOT NULL)";
 
@@ -70,6 +71,6 @@ impl Subject {
     async fn fetch(self, session: &mut Session<'_, '_>, request: Request<'_>) -> Result<(u64, List), Failure> {
         let rows = session.send(request).await?.rows;
         let row = rows.first().and_then(|row| parse_row(row)).filter(|(key, _)| rows.len() == 1 && *key == self as u64);
-        row.ok_or_else(|| session.violation("wrong-rows", &format!("{request} returns {rows:?}")))
+        row.ok_or_else(|| session.violation("wrong-rows", &in_words!("{request} returns {rows:?}")))
     }
 }

@@ -3,6 +3,7 @@
 //! Plans, prepared statements, routines and results are all cached. Each object returns its own version, so a stale one shows.
 
 use serde::{Deserialize, Serialize};
+use sim_core::in_words;
 
 use super::{Ingredient, Place};
 use crate::mixed::session::{Session, first_column};
@@ -150,7 +151,7 @@ impl Ingredient for Action {
                 let possible = subject.since(session, &before).await?;
                 let is_current = possible.iter().any(|version| found == [version.to_string()]);
                 session
-                    .require(is_current, "stale", || format!("{request} returns {found:?}, and none of {possible:?}"))
+                    .require(is_current, "stale", || in_words!("{request} returns {found:?}, and none of {possible:?}"))
             }
         }
     }

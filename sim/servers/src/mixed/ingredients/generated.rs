@@ -4,6 +4,7 @@
 //! schema thus commit one after the other, while readers, the writers that lose a conflict, and those of a second schema run beside them.
 //! The statements are drawn only then, because they must fit what the faults have left.
 
+use sim_core::in_words;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -190,7 +191,7 @@ async fn read(session: &mut Session<'_, '_>, owner: usize) -> Result<(), Failure
         rows.sort();
         let expected: Vec<_> = possible.iter().filter_map(|contents| contents.get(&table)).collect();
         session.require(expected.contains(&&rows), "other-table", || {
-            format!("{table} has {rows:?}, and none of {expected:?}")
+            in_words!("{table} has {rows:?}, and none of {expected:?}")
         })?;
     }
     Ok(())

@@ -4,6 +4,7 @@
 
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
+use sim_core::in_words;
 
 use super::{Ingredient, Place};
 use crate::mixed::lists::{Table, Tag, Write};
@@ -137,6 +138,6 @@ async fn count(session: &mut Session<'_, '_>, source: &str) -> Result<(), Failur
         found == [format!("{version} {ROWS} {sum} {PAD_BYTES}")]
     };
     session.require(possible.iter().any(is_found), "partial", || {
-        format!("{sql} returns {found:?}, which is none of the versions {possible:?}")
+        in_words!("{sql} returns {found:?}, which is none of the versions {possible:?}")
     })
 }

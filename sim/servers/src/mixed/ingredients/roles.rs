@@ -6,6 +6,7 @@
 //! A transaction that keeps its snapshot gets the rights of the present, whose versions it cannot read. So each change is also
 //! noted in [`Changes`].
 
+use sim_core::in_words;
 use std::cell::RefCell;
 
 use engine::sql::SqlState;
@@ -131,7 +132,7 @@ async fn judge_read(session: &mut Session<'_, '_>, read: Read) -> Result<(), Fai
     let accesses = in_force(subject, session, &accesses).await?;
     let is_right = accesses.iter().any(|version| allows(*version) == found.is_some());
     session.require(is_right, "privilege", || {
-        format!("with the versions {accesses:?} of its access, the role gets {found:?} of {}", table.name())
+        in_words!("with the versions {accesses:?} of its access, the role gets {found:?} of {}", table.name())
     })?;
     let Some(found) = found else { return Ok(()) };
     let policies = in_force(Subject::Policy, session, &policies).await?;
@@ -140,7 +141,7 @@ async fn judge_read(session: &mut Session<'_, '_>, read: Read) -> Result<(), Fai
         visible.map(|k| table.key(k)).eq(found.iter().copied())
     };
     session.require(policies.iter().any(explains), "policy", || {
-        format!("with the versions {policies:?} of the policy, the role sees the lists {found:?}")
+        in_words!("with the versions {policies:?} of the policy, the role sees the lists {found:?}")
     })
 }
 

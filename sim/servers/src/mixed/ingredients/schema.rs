@@ -5,6 +5,7 @@
 
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
+use sim_core::in_words;
 
 use super::{Ingredient, Place};
 use crate::mixed::lists::{Path, Read, Table};
@@ -238,5 +239,5 @@ async fn check(session: &mut Session<'_, '_>, table: Table) -> Result<(), Failur
          UNION SELECT attname FROM pg_attribute WHERE attrelid = '{name}'::regclass AND (attnotnull OR attname <> 'tag'))"
     );
     let broken = session.query(&sql).await?;
-    session.require(broken.is_empty(), "violated", || format!("rows of {name} violate the definitions of {broken:?}"))
+    session.require(broken.is_empty(), "violated", || in_words!("rows of {name} violate the definitions of {broken:?}"))
 }
