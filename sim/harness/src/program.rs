@@ -24,9 +24,21 @@ pub fn adapter<S: System<Overrides = Overrides>>(
 /// Whether a function is in the engine or the server. Code that only notices or describes a failure runs in all failing runs, and is
 /// no suspect.
 pub fn is_of_orrery(path: &str) -> bool {
-    let observes = ["::check::", "::checks::", "::assert_", "::listing::", "::driver::", "Error::"]
-        .iter()
-        .any(|part| path.contains(part));
+    let observes = [
+        "::check::",
+        "::checks::",
+        "::assert_",
+        "::listing::",
+        "::driver::",
+        "Error::",
+        "::consistency::",
+        "::latch::schedule",
+        "::message::backend::Backend::decode",
+        "::into_values",
+        "::to_error",
+    ]
+    .iter()
+    .any(|part| path.contains(part));
     (path.starts_with("engine") || path.starts_with("server::")) && !observes
 }
 
