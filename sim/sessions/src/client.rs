@@ -14,6 +14,7 @@ use engine_postgres::message::{Backend, Bind, ColumnDescription, Fields, Fronten
 use engine_postgres::monitor::Monitor;
 use engine_postgres::{Admission, Canceller, Connection, Effect, Embedded, Guard, Patience, Response};
 use sim_core::event::{Outcome, What};
+use sim_core::in_words;
 use sim_core::machine::Machine;
 
 use super::maintenance::Maintenance;
@@ -21,6 +22,7 @@ use super::node::SingleNode;
 use super::said::{Said, Wrong, shown};
 use super::scene::Store;
 use super::sent::Sent;
+use super::transcript::{self, Expected, Sends, alternatives, sorted};
 use super::witness::{self, Exchange};
 use super::{CHECKER, SPLIT};
 use sim_hardware::draw::{Dice, below, chance};
@@ -118,7 +120,8 @@ impl Client {
 
     /// Says nothing until the server's patience, which must be `expected`, is over.
     pub fn time_out(&mut self, expected: Patience) -> Result<Vec<Said>, Wrong> {
-        self.check(self.patience() == expected, || format!("the patience {expected:?}"))?;
+        transcript::spoil("lets time pass");
+        self.check(self.patience() == expected, || in_words!("the patience {expected:?}"))?;
         self.connection.time_out();
         self.serve();
         Ok(self.answer(&[], Sent::Words("nothing for too long")))
@@ -137,7 +140,7 @@ impl Client {
     /// Runs statements that must succeed.
     pub fn set_up(&mut self, sql: &str) -> Result<(), Wrong> {
         let answer = self.ask(&[query(sql)]);
-        self.check(answer.iter().all(|said| !matches!(said, Said::Error(_) | Said::End)), || "no error".into())
+        self.judge(Expected::Success.admits(&answer), || vec![Expected::Success])
     }
 
     /// Sends one statement. `answer` is what must come before the state of the transaction.
@@ -147,13 +150,11 @@ impl Client {
 
     pub fn expect(&mut self, messages: &[Frontend], expected: &[Said]) -> Result<(), Wrong> {
         let answer = self.ask(messages);
-        self.compare(&answer, expected)
+        self.judge(answer == expected, || vec![Expected::Exactly(shown(expected))])
     }
 
     pub fn greet(&mut self, greeting: &Greeting, expected: &[Said]) -> Result<(), Wrong> {
-        let mut bytes = BytesMut::new();
-        greeting.encode(&mut bytes);
-        self.send(&bytes);
+        let bytes = self.send_greeting(greeting);
         // The refusal of an encryption is one letter, and no message.
         if matches!(greeting, Greeting::Tls | Greeting::Gssapi) {
             self.check(self.received[..] == *b"N", || "the letter N".into())?;
@@ -163,7 +164,27 @@ impl Client {
         self.compare(&answer, expected)
     }
 
+    /// Sends a startup message.
+    pub fn start(&mut self, greeting: &Greeting) -> Vec<Said> {
+        let bytes = self.send_greeting(greeting);
+        self.answer(&bytes, Sent::Greeting(greeting.clone()))
+    }
+
+    fn send_greeting(&mut self, greeting: &Greeting) -> BytesMut {
+        match greeting {
+            Greeting::Startup { minor: 0, settings } => {
+                transcript::note_sent(self.id, || Sends::Startup(settings.clone()));
+            }
+            _ => transcript::spoil("negotiates its protocol"),
+        }
+        let mut bytes = BytesMut::new();
+        greeting.encode(&mut bytes);
+        self.send(&bytes);
+        bytes
+    }
+
     pub fn ask(&mut self, messages: &[Frontend]) -> Vec<Said> {
+        transcript::note_sent(self.id, || Sends::of(messages));
         let bytes = encode(messages);
         self.send(&bytes);
         self.answer(&bytes, Sent::Messages(messages.to_vec()))
@@ -171,14 +192,17 @@ impl Client {
 
     /// Sends bytes that need not be messages.
     pub fn babble(&mut self, bytes: &[u8]) -> Vec<Said> {
+        transcript::spoil("sends bytes that are no messages");
         self.send(bytes);
         self.answer(bytes, Sent::Bytes(Bytes::copy_from_slice(bytes)))
     }
 
     /// What the server says unasked. As in a server, the connection goes on only if it wants to be woken.
     pub fn listen(&mut self) -> Vec<Said> {
+        transcript::note_sent(self.id, || Sends::Nothing);
         if pin!(self.connection.notified()).poll(&mut Context::from_waker(Waker::noop())).is_pending() {
             self.exchange = (Sent::Words("nothing"), BytesMut::new());
+            transcript::note_received(self.id, &[]);
             return Vec::new();
         }
         self.serve();
@@ -187,6 +211,7 @@ impl Client {
 
     /// Asks to cancel the work of the session, and returns whether that has an effect.
     pub fn cancel(&self, knows_secret: bool) -> bool {
+        transcript::spoil("cancels a statement");
         self.machine.record(format!(
             "client {} cancels with the {} secret",
             self.id,
@@ -199,27 +224,46 @@ impl Client {
 
     /// Closes the connection without a word.
     pub fn hang_up(mut self) -> Result<(), Wrong> {
+        let answer = self.close();
+        self.compare(&answer, &[Said::End])
+    }
+
+    pub fn close(&mut self) -> Vec<Said> {
+        transcript::note_sent(self.id, || Sends::HangUp);
         self.connection.close();
         self.serve();
-        let answer = self.answer(&[], Sent::Words("nothing, and hangs up"));
-        self.compare(&answer, &[Said::End])
+        self.answer(&[], Sent::Words("nothing, and hangs up"))
     }
 
     /// Lets the server end the connection.
     pub fn shut_down(&mut self) -> Vec<Said> {
+        transcript::spoil("stops the server");
         self.connection.shut_down("the server stops");
         self.serve();
         self.answer(&[], Sent::Words("nothing, and the server stops"))
     }
 
     pub fn compare(&self, answer: &[Said], expected: &[Said]) -> Result<(), Wrong> {
+        // The caller may have sorted the rows of the real answer, or left something out.
+        transcript::note_expected(self.id, answer == expected, |real| {
+            let is_whole = sorted(real.to_vec()) == sorted(answer.to_vec());
+            is_whole.then(|| Expected::InAnyOrder(shown(&sorted(expected.to_vec())))).into_iter().collect()
+        });
         self.check(answer == expected, || shown(expected))
+    }
+
+    /// Like [`Self::check`], if a transcript can list all right answers.
+    pub fn judge(&self, is_right: bool, expected: impl Fn() -> Vec<Expected>) -> Result<(), Wrong> {
+        transcript::note_expected(self.id, is_right, |_| expected());
+        self.check(is_right, || alternatives(&expected()))
     }
 
     /// Checks a field of the last error, which is named by its letter.
     pub fn check_field(&self, letter: u8, is_right: impl Fn(&str) -> bool, expected: &str) -> Result<(), Wrong> {
         let field = self.error.as_ref().and_then(|error| error.get(letter));
-        self.check(field.is_some_and(is_right), || format!("{expected} in the field {}, not {field:?}", letter as char))
+        self.check(field.is_some_and(is_right), || {
+            in_words!("{expected} in the field {}, not {field:?}", letter as char)
+        })
     }
 
     /// Counts a comparison of the last answer with what is `expected`.
@@ -307,6 +351,7 @@ impl Client {
         }
         assert!(self.received.is_empty(), "the server sends whole messages before it waits");
         answer.extend(self.has_ended.then_some(Said::End));
+        transcript::note_received(self.id, &answer);
         witness::note(|| Exchange { client: self.id, sent: Bytes::copy_from_slice(bytes), answer: answer.clone() });
         self.machine.record_lazily(&[bytes, &self.exchange.1], &|| {
             let ([sent, got], client) = (self.shown_exchange(), self.id as u32);

@@ -11,6 +11,7 @@ mod node;
 mod said;
 mod scene;
 mod sent;
+mod transcript;
 mod turns;
 #[doc(hidden)]
 pub mod witness;
@@ -38,6 +39,7 @@ use sim_hardware::draw::{Dice, Draw as _, MILLION, below, chance};
 use sim_harness::{Configurations, Engine, Overrides, Source, shrink_plan};
 
 pub use dialogues::Topic;
+pub use transcript::psql::script;
 
 /// Compares the answers of the server with those of a model.
 const CHECKER: &str = "dialogues";
@@ -85,6 +87,9 @@ pub struct Dialogue {
     /// Shrinking keeps only these [turns](turns).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     turns: Option<Vec<Turn>>,
+    /// If it has a [transcript], that is played, and nothing is drawn.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    transcript: Option<Vec<transcript::Line>>,
 }
 
 impl sim_harness::FromBytes for Sessions {
@@ -118,6 +123,7 @@ impl System for Sessions {
         scenario.validate()?;
         scenario.options.engine.validate()?;
         scenario.options.configurations.validate()?;
+        scenario.operations().filter_map(|it| it.transcript.as_deref()).try_for_each(transcript::validate)?;
         let maintenance_ppm = scenario.options.maintenance_ppm.unwrap_or(0);
         Invalid::unless_within("options.maintenance_ppm", maintenance_ppm.into(), 0, MILLION.into())?;
         let is_of_disk =
@@ -167,12 +173,16 @@ impl System for Sessions {
     }
 
     fn shrink(shrinker: &mut Shrinker<'_, Self>) {
+        if !shrinker.collects_neighbours() {
+            shrinker.adopt(vec![transcript::erased(shrinker.best())]);
+        }
         shrink_plan(shrinker, |shrinker| {
             Configurations::shrink(shrinker, |scenario: &mut Scenario| &mut scenario.options.configurations);
             drop_options(shrinker);
             shorten(shrinker);
             turns::shrink(shrinker);
         });
+        transcript::write_down(shrinker);
     }
 
     fn expected_faults(overrides: &Overrides) -> Vec<&'static str> {
@@ -194,6 +204,7 @@ pub(crate) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         seed: random.draw() as u32,
         steps: 1 + below(random, DRAWN_STEPS) as u8,
         turns: None,
+        transcript: None,
     };
     let dialogues: Vec<Dialogue> = (0..overrides.ops.unwrap_or(count)).map(dialogue).collect();
     let has_knob = |name: &str| !["node.", "raft.", "snapshot.", "locks."].iter().any(|layer| name.starts_with(layer));
@@ -239,7 +250,7 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
         if let Some(bytes) = options.result_cache_bytes {
             database.cache_results(bytes as usize);
         }
-        for (Dialogue { topic, seed: said, steps, turns }, id) in operations.into_iter().zip(&mut ids) {
+        for (Dialogue { topic, seed: said, steps, turns, transcript }, id) in operations.into_iter().zip(&mut ids) {
             machine.record(format!("dialogue {id} begins: {}", topic.name()));
             let mut scene = Scene {
                 machine: Rc::clone(machine),
@@ -253,9 +264,13 @@ fn run(machine: &Rc<Machine>, Scenario { seed, options, lives, .. }: Scenario) -
                 clients: 0,
                 node: None,
             };
-            topic.hold(&mut scene, steps).map_err(|wrong| {
-                Verdict::Safety(machine.finding(CHECKER, topic.name(), wrong.message, wrong.evidence))
-            })?;
+            transcript::begin(topic);
+            match transcript {
+                Some(lines) => transcript::hold(&mut scene, topic, &lines)?,
+                None => topic.hold(&mut scene, steps).map_err(|wrong| {
+                    Verdict::Safety(machine.finding(CHECKER, topic.name(), wrong.message, wrong.evidence))
+                })?,
+            }
             machine.count_operation(Ending::Committed);
             machine.record(format!("dialogue {id} ends"));
         }
@@ -276,7 +291,9 @@ fn drop_options(shrinker: &mut Shrinker<'_, Sessions>) {
 /// A pass of shrinking. It ends the last dialogue earlier, and tries other ones of its topic with fewer steps.
 fn shorten(shrinker: &mut Shrinker<'_, Sessions>) {
     let best = shrinker.best().clone();
-    let Some(last) = best.operations().last().filter(|last| last.turns.is_none()) else { return };
+    let Some(last) = best.operations().last().filter(|last| last.turns.is_none() && last.transcript.is_none()) else {
+        return;
+    };
     let with = |(steps, seed)| {
         let mut scenario = best.clone();
         let dialogues = scenario.lives.iter_mut().flat_map(|life| &mut life.operations);

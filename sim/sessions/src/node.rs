@@ -92,6 +92,9 @@ impl SingleNode {
 
     /// Runs a call to its end. The rows that come before the response go to `parts`.
     pub fn answer(&mut self, call: Call, parts: &mut VecDeque<Output>) -> Response {
+        if self.interruption.is_some() {
+            crate::transcript::spoil("interrupts a statement");
+        }
         let mut parts = call.takes_parts.then_some(parts);
         let body = call.request.body.clone();
         call.submit(&mut self.node).expect(SOUND);

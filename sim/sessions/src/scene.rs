@@ -4,20 +4,48 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::database::DatabaseOptions;
 use engine::sql::ServerSettings;
-use engine::storage::AnyStorage;
+use engine::storage::{AnyStorage, Engine};
+use engine::workers::{Work, Workers};
 use engine_postgres::Embedded;
 use engine_postgres::message::{Greeting, Status};
+use serde::{Deserialize, Serialize};
 use sim_core::machine::Machine;
+use sim_hardware::disk::{DiskOptions, SimDisk};
+use sim_hardware::streams::stream;
+use sim_harness::encryption;
 
 use super::client::{Client, Host, Style};
 use super::maintenance::Maintenance;
 use super::node::SingleNode;
 use super::said::{Said, Wrong};
+use super::transcript::{self, Line};
 use super::turns::Turns;
 use sim_hardware::draw::{Dice, Draw as _, below};
 
 pub type Store = AnyStorage;
+
+/// An empty database, with so much memory for the results of queries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum Place {
+    /// It is the fastest, but keeps no history and has no temporary files.
+    Memory { cache_bytes: usize },
+    /// On a disk of its own, with the default sizes and without maintenance.
+    Disk { cache_bytes: usize },
+    /// See [`SingleNode::start`].
+    Node { steps_at_once: u64, part_rows: usize, cache_bytes: usize },
+}
+
+/// Runs all parts of a parallel query, one after the other. Only on a node can workers pause and take turns.
+pub struct OneWorker;
+
+impl<T> Workers<T> for OneWorker {
+    fn run(&self, shared: &T, _: usize, work: Work<'_, T>) {
+        work(shared, &|| {});
+    }
+}
 
 pub struct Scene {
     pub machine: Rc<Machine>,
@@ -48,8 +76,41 @@ impl Scene {
 
     pub fn start_node_with(&mut self, settings: Option<Arc<dyn ServerSettings>>) -> Rc<RefCell<SingleNode>> {
         let steps_at_once = self.choose(&[0, 3, Self::MOST_STEPS_AT_ONCE]);
-        let node = SingleNode::start(steps_at_once, 1 + self.below(4), self.choose(&[0, 1 << 20]), settings);
+        let (part_rows, cache_bytes) = (1 + self.below(4), self.choose(&[0, 1 << 20]));
+        transcript::note(|| Line::Move(Place::Node { steps_at_once, part_rows, cache_bytes }));
+        let node = SingleNode::start(steps_at_once, part_rows, cache_bytes, settings);
         Rc::clone(self.node.insert(Rc::new(RefCell::new(node))))
+    }
+
+    /// The later connections go to an empty database.
+    pub fn move_to(&mut self, place: Place) {
+        transcript::note(|| Line::Move(place));
+        self.node = None;
+        let (store, history, cache_bytes) = match place {
+            Place::Node { steps_at_once, part_rows, cache_bytes } => {
+                self.node = Some(Rc::new(RefCell::new(SingleNode::start(steps_at_once, part_rows, cache_bytes, None))));
+                return;
+            }
+            Place::Memory { cache_bytes } => (Store::in_memory(), 0, cache_bytes),
+            Place::Disk { cache_bytes } => {
+                let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
+                let files = encryption::unlock(&disk, false, 0).expect("the disk has no faults");
+                self.maintenance_ppm = 0;
+                let store = Store::open(files, "data", Engine::BitCask).expect("so a store opens");
+                (store, DatabaseOptions::default().history, cache_bytes)
+            }
+        };
+        let options = DatabaseOptions { history, ..DatabaseOptions::default() };
+        self.database = engine::Database::on_any(store, options).expect("a store without faults has a database");
+        if cache_bytes > 0 {
+            self.database.cache_results(cache_bytes);
+        }
+    }
+
+    /// Lets the embedded database plan parallel queries.
+    pub fn allow_worker(&self) {
+        transcript::note(|| Line::Worker);
+        self.database.allow_workers(Box::new(OneWorker));
     }
 
     pub fn below(&mut self, bound: usize) -> usize {

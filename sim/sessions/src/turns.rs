@@ -78,7 +78,7 @@ impl Turns {
 pub fn shrink(shrinker: &mut Shrinker<'_, Sessions>) {
     let turns = |scenario: &Scenario| scenario.operations().last().and_then(|last| last.turns.clone());
     let with = |scenario: &Scenario, turns| {
-        let mut scenario = scenario.clone();
+        let mut scenario = crate::transcript::erased(scenario);
         let last = scenario.lives.iter_mut().flat_map(|life| &mut life.operations).last();
         last.into_iter().zip([turns]).for_each(|(last, turns)| last.turns = Some(turns));
         scenario

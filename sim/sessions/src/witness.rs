@@ -12,6 +12,7 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use engine_postgres::message::Backend;
 
 use crate::said::{Said, shown};
+use crate::transcript::sorted;
 use crate::{Dialogue, Topic};
 
 /// What one client has sent at once, and the answer.
@@ -34,7 +35,7 @@ pub(crate) fn note(exchange: impl FnOnce() -> Exchange) {
 fn transcribe(topic: Topic, seed: u32, steps: u8) -> Vec<Exchange> {
     let mut scenario = crate::draw(&sim_harness::Source::of_seed(0), &sim_harness::Overrides::default());
     scenario.lives.truncate(1);
-    scenario.lives[0].operations = vec![Dialogue { topic, seed, steps, turns: None }];
+    scenario.lives[0].operations = vec![Dialogue { topic, seed, steps, turns: None, transcript: None }];
     (scenario.options.split_ppm, scenario.options.maintenance_ppm) = (0, None);
     let (sender, receiver) = std::sync::mpsc::channel();
     let hold = async move |machine: Rc<_>, scenario| {
@@ -114,17 +115,6 @@ fn for_database(startup: &[u8], database: &str) -> Bytes {
     message.put_slice(&startup[4..8]);
     message.put_slice(settings.as_bytes());
     message.freeze()
-}
-
-/// Sorts the rows of each result. How many rows come before an error depends on the server's buffers.
-fn sorted(mut answer: Vec<Said>) -> Vec<Said> {
-    while let Some(at) = answer.windows(2).position(|pair| matches!(pair, [Said::Row(_), Said::Error(_)])) {
-        answer.remove(at);
-    }
-    for rows in answer.chunk_by_mut(|one, other| matches!((one, other), (Said::Row(_), Said::Row(_)))) {
-        rows.sort_by_cached_key(|row| format!("{row:?}"));
-    }
-    answer
 }
 
 /// Reads an answer that is as long as the expected one, or that ends with as many `ReadyForQuery`. Also returns the text of its error.

@@ -1,5 +1,6 @@
 //! What the topics share that call a layer of the engine directly, without a connection.
 
+use sim_core::in_words;
 use std::fmt::Debug;
 
 use engine::knob::Knob;
@@ -15,6 +16,11 @@ impl Knobs {
     /// Gives each knob one of its values.
     pub fn draw(scene: &mut Scene, choices: &[(&str, &[usize])]) -> Self {
         Self::set(choices.iter().map(|&(name, values)| (name, scene.choose(values))))
+    }
+
+    /// Changes nothing now, and takes all later changes back.
+    pub fn all_as_they_are() -> Self {
+        Self(engine::knob::KNOBS.iter().map(|knob| (knob, knob.value.get())).collect())
     }
 
     pub fn set<'n>(values: impl IntoIterator<Item = (&'n str, usize)>) -> Self {
@@ -42,7 +48,7 @@ pub fn require(scene: &Scene, holds: bool, rule: &str, evidence: &dyn Debug) -> 
     if holds {
         return Ok(());
     }
-    let evidence = vec![format!("expected: {rule}"), format!("found:    {evidence:?}")];
+    let evidence = vec![format!("expected: {rule}"), in_words!("found:    {evidence:?}")];
     Err(Wrong { message: format!("it does not hold that {rule}"), evidence })
 }
 
@@ -51,6 +57,6 @@ pub fn compare<T: Debug + PartialEq>(scene: &Scene, what: &str, found: &T, expec
     if found == expected {
         return Ok(());
     }
-    let evidence = vec![format!("found:    {found:?}"), format!("expected: {expected:?}")];
+    let evidence = vec![in_words!("found:    {found:?}"), in_words!("expected: {expected:?}")];
     Err(Wrong { message: format!("the engine and the model differ in {what}"), evidence })
 }

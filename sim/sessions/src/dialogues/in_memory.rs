@@ -1,11 +1,8 @@
 //! Makes most dialogues of a topic cheap. The scenario's store has tiny buffers and the tables of earlier dialogues, and the step
 //! checks repeat much of the work. A topic whose model judges each answer finds more with further statements instead.
 
-use engine::Database;
-use engine::database::DatabaseOptions;
-
 use super::direct::Knobs;
-use crate::scene::{Scene, Store};
+use crate::scene::{Place, Scene};
 use sim_hardware::draw::chance;
 
 /// Moves seven of eight dialogues to an empty database in memory. Most of these skip the step checks while the returned knobs live.
@@ -19,10 +16,7 @@ pub fn move_keeping_checks(scene: &mut Scene) -> bool {
     if chance(&mut scene.cuts, 125_000) {
         return false;
     }
-    let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
-    scene.database = Database::on_any(Store::in_memory(), options).expect("memory has no faults");
-    if chance(&mut scene.cuts, 400_000) {
-        scene.database.cache_results(1 << 16);
-    }
+    let cache_bytes = if chance(&mut scene.cuts, 400_000) { 1 << 16 } else { 0 };
+    scene.move_to(Place::Memory { cache_bytes });
     true
 }

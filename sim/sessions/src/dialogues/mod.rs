@@ -134,6 +134,14 @@ impl Topic {
         }
     }
 
+    /// Whether a [transcript](crate::transcript) can say all that its dialogues do. The others call the engine directly, or set up
+    /// their connections in ways of their own.
+    pub(super) fn only_sends_messages(self) -> bool {
+        let of_layers = [Self::Caches, Self::Operators, Self::Past, Self::Queues, Self::Versions, Self::Waits];
+        let of_servers = [Self::Defaults, Self::Logins, Self::Monitoring, Self::Startup, Self::Usage];
+        !of_layers.contains(&self) && !of_servers.contains(&self)
+    }
+
     /// Holds a dialogue, up to the first wrong answer.
     pub(super) fn hold(self, scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
         let hold: fn(&mut Scene, u8) -> Result<(), Wrong> = match self {

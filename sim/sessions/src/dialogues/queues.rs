@@ -3,6 +3,7 @@
 //! The model has plain lists of holders and waiters. It judges each answer, and after each request the table's whole listing.
 //! It leaves one choice to the table: which request of a cycle overtakes the queue.
 
+use sim_core::in_words;
 use std::collections::BTreeSet;
 
 use engine::locks::{Answer, Entry, Key, Lock, Mode, Owner, Request, TABLE, Table, Wanted};
@@ -72,7 +73,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
             model.position = model.position.max(committed);
             let request = draw_request(scene, &pool, model.transactions[owner].len(), &model.sessions[owner]);
             model.step(scene, &mut table, owner, &request, now_ms).map_err(|mut wrong| {
-                wrong.evidence.extend([format!("after owner {owner} has sent {request:?}"), format!("{model:?}")]);
+                wrong.evidence.extend([in_words!("after owner {owner} has sent {request:?}"), in_words!("{model:?}")]);
                 wrong
             })?;
         }

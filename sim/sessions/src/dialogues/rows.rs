@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::said::Said;
+use crate::transcript::Expected;
 
 /// `None` is NULL. A truth value is 0 or 1.
 pub type Value = Option<i64>;
@@ -34,6 +35,11 @@ pub fn outcome(answer: &[Said]) -> Outcome {
         }
     }
     Ok(rows)
+}
+
+/// For [`Client::judge`](crate::client::Client::judge).
+pub fn only(outcome: &Outcome) -> Vec<Expected> {
+    vec![outcome.as_ref().map_or_else(|state| Expected::error(state), |rows| Expected::rows(rows.iter().copied()))]
 }
 
 fn decode(fields: &[Option<Bytes>]) -> Option<Row> {

@@ -6,6 +6,7 @@ use checkers::relational::{
     Answer, Database, Ending, Generator, Rows, SHARED_PRELUDE, Statement, Transaction, prelude, schema,
 };
 use engine_postgres::message::Status;
+use sim_core::in_words;
 
 use crate::client::{Client, batch};
 use crate::said::{Said, Wrong};
@@ -64,7 +65,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 
 fn audit(scene: &mut Scene, client: &mut Client, table: &str, rows: &Rows) -> Result<(), Wrong> {
     let found = ask(scene, client, &format!("SELECT * FROM {table}"));
-    client.check(found == Ok(Answer::new(0, rows.clone())), || format!("the rows {rows:?}"))
+    client.check(found == Ok(Answer::new(0, rows.clone())), || in_words!("the rows {rows:?}"))
 }
 
 /// Sends a statement, unless the model leaves it undefined. Returns the transaction after it.

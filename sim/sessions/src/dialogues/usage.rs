@@ -2,6 +2,7 @@
 //!
 //! The model counts each scan and each row. The operator repeats the same texts, so a cached plan or result would show.
 
+use sim_core::in_words;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -171,7 +172,7 @@ impl Dialogue<'_> {
 
     fn expect<const N: usize>(&mut self, sql: &str, expected: [usize; N]) -> Result<(), Wrong> {
         let found = self.read(sql)?;
-        self.operator.check(found == expected, || format!("{expected:?}"))
+        self.operator.check(found == expected, || in_words!("{expected:?}"))
     }
 
     fn check_counts(&mut self) -> Result<(), Wrong> {

@@ -27,9 +27,6 @@ mod windows;
 
 use std::rc::Rc;
 
-use engine::Database;
-use engine::database::DatabaseOptions;
-use engine::storage::Engine;
 use engine_postgres::message::{Bind, Frontend};
 
 use self::domain::{Domain, INT4};
@@ -40,11 +37,11 @@ use self::tree::{Evaluation, Generator, Tables};
 use super::rows::{Row, outcome, sorted};
 use crate::client::{Client, bind, execute, parse, query};
 use crate::said::Wrong;
-use crate::scene::{Scene, Store};
-use sim_hardware::disk::{DiskOptions, SimDisk};
+use crate::scene::Place;
+use crate::scene::Scene;
+use crate::transcript::Expected;
 use sim_hardware::draw::{Dice, Draw as _};
-use sim_hardware::streams::stream;
-use sim_harness::{encryption, knobs};
+use sim_harness::knobs;
 
 /// The model is much cheaper than the database, so it picks the trees that are worth running.
 const DRAWS_PER_STATEMENT: usize = 8;
@@ -116,8 +113,8 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
             }
             // The scenario's store with its tiny buffers, and the step checks, would take half of the time.
             _ => knobs::with(&[(knobs::SKIP_CHECKS, 1), ("postgres.flush_bytes", 1 << 13)], || {
-                scene.database = plain_database(scene.choose(&[0, 1 << 16, 1 << 20]));
-                scene.maintenance_ppm = 0;
+                let cache_bytes = scene.choose(&[0, 1 << 16, 1 << 20]);
+                scene.move_to(Place::Disk { cache_bytes });
                 converse(scene, steps, focus)
             }),
         }?;
@@ -125,18 +122,8 @@ pub fn hold(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
     Ok(())
 }
 
-/// An empty database with a disk for temporary files.
-fn plain_database(result_cache_bytes: usize) -> Database<Store> {
-    let disk = SimDisk::new(DiskOptions::default(), stream(0, "disk", 0));
-    let files = encryption::unlock(&disk, false, 0).expect("the disk has no faults");
-    let store = Store::open(files, "data", Engine::BitCask).expect("so a store opens");
-    let database = Database::on_any(store, DatabaseOptions::default()).expect("so does its database");
-    database.cache_results(result_cache_bytes);
-    database
-}
-
 fn converse(scene: &mut Scene, steps: u8, focus: Focus) -> Result<(), Wrong> {
-    scene.database.allow_workers(Box::new(tuning::OneWorker));
+    scene.allow_worker();
     let (setting, values, session_number) = scene.choose(&SESSION_SETTINGS);
     let mut connect = |number: usize| {
         // Both share one thread, so neither may wait for the other.
@@ -289,7 +276,14 @@ impl Dialogue<'_> {
             Ok(rows) => rows.is_sorted_by(|a, b| statement.order.compare(a, b).is_le()) && sorted(rows) == *expected,
             Err(state) => errors.contains(&state.as_str()),
         };
-        client.check(is_right, || format!("{expected:?} from {sql} with the knobs {knobs:?}"))?;
+        let right = || {
+            [Expected::rows(expected.iter().copied())].into_iter().chain(errors.iter().map(|it| Expected::error(it)))
+        };
+        client.judge(is_right, || right().collect()).map_err(|mut wrong| {
+            let knobs: Vec<String> = knobs.iter().map(|(name, value)| format!("{name} {value}")).collect();
+            wrong.evidence.extend((!knobs.is_empty()).then(|| format!("knobs:    {}", knobs.join(", "))));
+            wrong
+        })?;
         if is_undone {
             client.set_up(if transaction.is_some() { "ROLLBACK TO run; RELEASE run" } else { "ROLLBACK" })?;
         }

@@ -1,7 +1,5 @@
 //! The settings and knobs that change how a query runs, and never its result.
 
-use engine::workers::{Work, Workers};
-
 use crate::scene::Scene;
 
 /// Each is off once in so many draws.
@@ -47,15 +45,6 @@ const KNOBS: [(&str, &[usize]); 24] = [
     ("subquery.steps_before_hashing", &[1, 1, 50, 1024]),
     ("window.cached_pages", &[1, 2, 6]),
 ];
-
-/// Runs all parts of a parallel query, one after the other. Only on a node can workers pause and take turns.
-pub struct OneWorker;
-
-impl<T> Workers<T> for OneWorker {
-    fn run(&self, shared: &T, _: usize, work: Work<'_, T>) {
-        work(shared, &|| {});
-    }
-}
 
 /// Statements that change a few settings.
 pub fn settings(scene: &mut Scene) -> String {

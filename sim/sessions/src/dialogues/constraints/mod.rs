@@ -11,8 +11,10 @@ use self::model::{COLUMNS, Model, Violations};
 use self::statements::{Generator, Statement};
 use super::rows::{Outcome, Row, outcome, sorted};
 use crate::client::{Client, query};
+use crate::dialogues::rows::only;
 use crate::said::Wrong;
 use crate::scene::Scene;
+use crate::transcript::Expected;
 
 const TRANSACTIONS_PER_STEP: usize = 2;
 
@@ -114,7 +116,7 @@ impl Dialogue<'_> {
 
     fn expect_rows(&mut self, sql: &str, rows: Vec<Row>) -> Result<(), Wrong> {
         let (found, expected) = (self.ask(sql).map(sorted), Ok(sorted(rows)));
-        self.client.check(found == expected, || format!("{expected:?}"))
+        self.client.judge(found == expected, || only(&expected))
     }
 
     /// Returns whether the statement has succeeded.
@@ -124,8 +126,10 @@ impl Dialogue<'_> {
             Ok(_) => errors.is_empty(),
             Err(state) => errors.union(possible).any(|error| error == state),
         };
-        self.client
-            .check(is_right, || if errors.is_empty() { "success".into() } else { format!("one of {errors:?}") })?;
+        let of_errors = || errors.union(possible).map(|error| Expected::error(error));
+        self.client.judge(is_right, || {
+            errors.is_empty().then_some(Expected::Success).into_iter().chain(of_errors()).collect()
+        })?;
         Ok(answer.is_ok())
     }
 

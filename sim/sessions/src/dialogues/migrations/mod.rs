@@ -17,10 +17,7 @@ mod races;
 mod sql;
 mod twin;
 
-use engine::Database;
-use engine::database::DatabaseOptions;
 use engine::sql::SqlState;
-use engine::storage::AnyStorage;
 
 use self::change::{Change, DUPLICATES, Outcome};
 use self::generator::{Action, Generator};
@@ -31,7 +28,9 @@ use self::sql::list;
 use super::direct::Knobs;
 use crate::client::{Client, query};
 use crate::said::{Said, Wrong};
-use crate::scene::{Scene, Store};
+use crate::scene::Place;
+use crate::scene::Scene;
+use crate::transcript::Expected;
 
 /// With these, a table of a few rows counts as large, its changes spill, and a node stages their commits.
 const KNOBS: &[(&str, &[usize])] = &[
@@ -124,7 +123,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     match scene.below(8) {
         0 | 1 => _ = scene.start_node(),
         2 => {}
-        _ => scene.database = empty_database(),
+        _ => scene.move_to(Place::Memory { cache_bytes: 0 }),
     }
     let takes_locks = scene.one_in(3);
     let client =
@@ -166,11 +165,6 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
 /// It is a superuser, because the model does not know what a view or an index may do with the privileges of its owner.
 fn create_owner(client: &mut Client) -> Result<(), Wrong> {
     client.set_up(&format!("CREATE ROLE {OWNER} SUPERUSER"))
-}
-
-fn empty_database() -> Database<Store> {
-    let options = DatabaseOptions { history: 0, ..DatabaseOptions::default() };
-    Database::on_any(AnyStorage::in_memory(), options).expect("memory does not fail")
 }
 
 fn ask(client: &mut Client, sql: &str) -> Answer {
@@ -283,10 +277,12 @@ impl Dialogue<'_> {
     fn attempt(&mut self, template: &str, outcome: Outcome) -> Result<(), Wrong> {
         let answer = self.ask(template);
         match outcome {
-            Ok(after) => self.client.check(answer.is_ok(), || "success".into()).and_then(|()| self.advance(after)),
+            Ok(after) => {
+                self.client.judge(answer.is_ok(), || vec![Expected::Success]).and_then(|()| self.advance(after))
+            }
             Err(states) => {
                 let is_right = answer.is_err_and(|found| states.iter().any(|state| state.code() == found));
-                self.client.check(is_right, || format!("one of the errors {}", list(states.iter().map(SqlState::code))))
+                self.client.judge(is_right, || states.iter().map(|state| Expected::error(state.code())).collect())
             }
         }
     }
@@ -405,7 +401,9 @@ impl Dialogue<'_> {
             let mut expected: Vec<_> = rows.into_iter().map(fields).collect();
             expected.sort_unstable();
             let found = ask(&mut self.client, &model.render(&format!("SELECT * FROM {table} WHERE {condition}")));
-            self.client.check(found.as_ref() == Ok(&expected), || format!("the rows {expected:?}"))?;
+            self.client.judge(found.as_ref() == Ok(&expected), || {
+                vec![Expected::rows(expected.iter().map(|row| row.iter().map(Some)))]
+            })?;
         }
         Ok(())
     }

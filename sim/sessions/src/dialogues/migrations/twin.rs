@@ -3,6 +3,7 @@
 //! The twin has no dropped columns, no rows that are older than a column or an index, and no text that has followed a new name.
 //! Both get the same *probes*, which read the catalog, the views and the sequences, and write single rows.
 
+use sim_core::in_words;
 use std::collections::BTreeMap;
 
 use super::generator::Action;
@@ -10,9 +11,10 @@ use super::model::{Model, Row};
 use super::new_objects::Feature;
 use super::object::{Column, Id, Kind, Source, Type};
 use super::sql::list;
-use super::{Answer, Dialogue, ask, create_owner, empty_database};
+use super::{Answer, Dialogue, ask, create_owner};
 use crate::dialogues::direct::Knobs;
 use crate::said::Wrong;
+use crate::scene::Place;
 
 const WRITES: usize = 8;
 
@@ -82,8 +84,7 @@ impl Dialogue<'_> {
 
     fn ask_twin(&mut self, probes: &[String]) -> Result<Vec<Answer>, Wrong> {
         let _plain = Knobs::set([("check.skip", 1), ("executor.batch", 1024)]);
-        self.scene.node = None;
-        self.scene.database = empty_database();
+        self.scene.move_to(Place::Memory { cache_bytes: 0 });
         let mut twin = self.scene.connect(&[("implicit_locks", "off")])?;
         create_owner(&mut twin)?;
         twin.set_up(&self.model.render(&self.model.dump()))?;
@@ -148,7 +149,7 @@ fn is_violation(answer: &Answer) -> bool {
 }
 
 fn difference(found: &Answer, expected: &Answer) -> String {
-    let (Ok(found), Ok(expected)) = (found, expected) else { return format!("as in a new database, {expected:?}") };
+    let (Ok(found), Ok(expected)) = (found, expected) else { return in_words!("as in a new database, {expected:?}") };
     let [missing, surplus] = [(expected, found), (found, expected)]
         .map(|(rows, others)| rows.iter().filter(|row| !others.contains(row)).collect::<Vec<_>>());
     format!("as in a new database, {} rows, with {missing:?} and without {surplus:?}", expected.len())

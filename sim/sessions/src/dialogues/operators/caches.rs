@@ -16,6 +16,7 @@ use super::grammar::Grammar;
 use crate::dialogues::direct::{Knobs, compare};
 use crate::said::Wrong;
 use crate::scene::Scene;
+use sim_core::{event::What, in_words};
 
 const QUERIES_PER_STEP: usize = 4;
 const CHANGES_PER_STEP: usize = 24;
@@ -105,7 +106,8 @@ impl Twins {
     fn run(&mut self, scene: &Scene, (sql, kept): &(String, Prepared), parameter: &Value) -> Result<(), Wrong> {
         let parameters = sql.contains("$1").then(|| parameter.clone());
         let parameters = parameters.as_slice();
-        scene.machine.record(format!("{}: {sql} with {parameters:?}", self.name));
+        let told = || What::note(format!("{}: {sql} with {}", self.name, in_words!("{parameters:?}")));
+        scene.machine.record_as(&format!("{}: {sql} with {parameters:?}", self.name), told);
         let found = self.subject.run(kept, parameters);
         let expected = self.reference.prepare(sql).and_then(|new| self.reference.run(&new, parameters));
         self.judge(scene, sql, [found.map(sorted_rows), expected.map(sorted_rows)])

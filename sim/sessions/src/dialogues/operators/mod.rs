@@ -22,9 +22,9 @@ use engine::storage::{AnyStorage, BitCask};
 use self::databases::{Answer, Side};
 use self::grammar::{Grammar, Pair};
 use self::tables::SMALL_NUMBERS;
-use super::algebra::tuning::OneWorker;
 use super::direct::{Knobs, compare, require};
 use crate::said::Wrong;
+use crate::scene::OneWorker;
 use crate::scene::Scene;
 
 const QUERIES_PER_STEP: usize = 14;

@@ -7,6 +7,7 @@ use super::databases::Cell;
 use super::scale::Scale;
 use crate::said::Wrong;
 use crate::scene::Scene;
+use sim_core::{event::What, words};
 
 /// The columns `n` and `m`, and the argument of a query, are less than this.
 pub const SMALL_NUMBERS: usize = 6;
@@ -66,7 +67,8 @@ impl Comparison<'_> {
                 values.push(text.map_or(Value::Null, Value::from));
                 ranks.push(integer(rank));
             }
-            self.scene.machine.record(format!("{name} gets {values:?}"));
+            let text = format!("{name} gets {values:?}");
+            self.scene.machine.record_as(&text, || What::note(words::plain(&text)));
             self.subject.run(&insert_values, &values)?;
             self.reference.run(&insert_ranks, &ranks)?;
         }

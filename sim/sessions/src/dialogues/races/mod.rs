@@ -21,6 +21,7 @@ use super::rows::{Outcome, Row, outcome, sorted};
 use crate::client::{Client, batch};
 use crate::said::Wrong;
 use crate::scene::Scene;
+use crate::transcript::Expected;
 
 const TURNS_PER_STEP: usize = 30;
 
@@ -87,8 +88,8 @@ fn is_violation(answer: &Outcome) -> bool {
 /// Compares an answer with the result of [`State::after`].
 fn judge(client: &Client, answer: &Outcome, expected: Option<&(State, Vec<Row>)>) -> Result<(), Wrong> {
     match expected {
-        Some((_, rows)) => client.check(answer.as_ref() == Ok(rows), || format!("{rows:?}")),
-        None => client.check(is_violation(answer), || "the violation of a constraint".into()),
+        Some((_, rows)) => client.judge(answer.as_ref() == Ok(rows), || vec![Expected::rows(rows.iter().copied())]),
+        None => client.judge(is_violation(answer), || vec![Expected::error(INTEGRITY_VIOLATION_CLASS)]),
     }
 }
 

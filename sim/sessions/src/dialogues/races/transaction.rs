@@ -4,6 +4,7 @@ use super::schema::Schema;
 use super::state::State;
 use super::statement::Statement;
 use crate::dialogues::rows::Row;
+use sim_core::in_words;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
@@ -111,7 +112,7 @@ impl Transaction {
     pub fn committed(&self, latest: &State, schema: Schema) -> Result<State, String> {
         let merged = self.view_over(latest).ok_or("an update is lost")?;
         if !merged.is_valid(schema) {
-            return Err(format!("a constraint is violated in {merged:?}"));
+            return Err(in_words!("a constraint is violated in {merged:?}"));
         }
         // A transaction without writes takes its place in the serial order at its snapshot.
         if self.level == Level::Serializable && self.has_changes() {
@@ -123,7 +124,7 @@ impl Transaction {
                 }
             }
             if alone.tables != merged.tables {
-                return Err(format!("the transaction alone would leave {alone:?}"));
+                return Err(in_words!("the transaction alone would leave {alone:?}"));
             }
         }
         Ok(merged)

@@ -3,6 +3,7 @@
 //! Settings belong to the transaction: a rollback undoes SET, and any end undoes SET LOCAL. RESET returns to the values that the
 //! client has connected with.
 
+use sim_core::in_words;
 use std::time::Duration;
 
 use engine_postgres::Patience;
@@ -255,13 +256,13 @@ impl Session {
         for (name, value) in (0..REPORTED).map(|setting| (SETTINGS[setting].0, settings.text(setting))).chain(users) {
             let reported = client.settings.get(name);
             client
-                .check(reported.is_some_and(|it| it == value), || format!("{name} as {value:?}, not {reported:?}"))?;
+                .check(reported.is_some_and(|it| it == value), || in_words!("{name} as {value:?}, not {reported:?}"))?;
         }
         let patience = match (self.transaction.status(), settings.values[IDLE_TIMEOUT]) {
             (Status::Idle, _) | (_, 0) => Patience::Unlimited,
             (_, seconds) => Patience::InTransaction(Duration::from_secs(seconds.into())),
         };
-        client.check(client.patience() == patience, || format!("the patience {patience:?}"))
+        client.check(client.patience() == patience, || in_words!("the patience {patience:?}"))
     }
 }
 

@@ -148,8 +148,9 @@ fn play_round(scene: &mut Scene) -> Checked {
 }
 
 impl Round<'_> {
+    #[expect(clippy::needless_pass_by_value, reason = "callers build the text for this call")]
     fn record(&self, text: String) {
-        self.scene.machine.record(text);
+        self.scene.machine.record_as(&text, || sim_core::event::What::note(sim_core::words::plain(&text)));
     }
 
     fn require(&self, holds: bool, rule: &str, evidence: &dyn Debug) -> Checked {

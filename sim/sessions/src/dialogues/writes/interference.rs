@@ -1,6 +1,7 @@
 //! A BEFORE trigger that writes to its own table. The statement must fail if it has yet to change the same row.
 
 use super::Dialogue;
+use crate::dialogues::rows::only;
 use crate::dialogues::rows::{outcome, sorted};
 use crate::said::Wrong;
 
@@ -40,7 +41,7 @@ impl Dialogue<'_> {
             let rows = inner_effect.into_iter().chain(outer_effect.map(|[k, a, b]| [k + 1, a, b]));
             let rows = sorted(rows.map(|values| values.map(Some)).collect());
             let expected = if row == "0" { Err(TRIGGERED_DATA_CHANGE.to_owned()) } else { Ok(rows) };
-            self.client.check(found == expected, || format!("{expected:?}"))?;
+            self.client.judge(found == expected, || only(&expected))?;
             self.set_up("ROLLBACK TO s")?;
         }
         self.set_up("ROLLBACK")

@@ -25,6 +25,7 @@ use crate::client::{Client, batch, query};
 use crate::node::Interruption;
 use crate::said::{Said, Wrong};
 use crate::scene::Scene;
+use crate::transcript::Expected;
 
 const STATEMENTS_PER_STEP: usize = 4;
 /// A statement with more firings of triggers is too costly for what it shows.
@@ -228,7 +229,13 @@ impl Dialogue<'_> {
             }
             _ => false,
         };
-        self.client.check(is_right, || format!("{expected:?}"))?;
+        let right = || match &expected {
+            Ok(rows) if returns => Expected::rows(rows.iter().copied()),
+            Ok(rows) => Expected::Count(rows.len()),
+            Err(Stop::Error(state)) => Expected::error(state),
+            Err(Stop::Unspecified) => unreachable!("such a statement is not sent"),
+        };
+        self.client.judge(is_right, || vec![right()])?;
         if found.is_ok() {
             let warnings = answer.iter().filter(|said| matches!(said, Said::Warning(_))).count();
             let raised = std::mem::take(&mut after.warnings);
@@ -262,7 +269,7 @@ impl Dialogue<'_> {
         let children = children.iter().map(|&[k, a, b]| [k.map(|k| k + 10), a, b]);
         let expected: Vec<Row> = sorted(parents.iter().chain(log).copied().chain(children).collect());
         let found = outcome(&self.ask(&self.audit.clone())).map(sorted);
-        self.client.check(found.as_ref() == Ok(&expected), || format!("{expected:?}"))?;
+        self.client.judge(found.as_ref() == Ok(&expected), || vec![Expected::rows(expected.iter().copied())])?;
         if self.state.log.len() > MAX_FIRINGS / 4 {
             self.state.log.clear();
             self.set_up("DELETE FROM @log")?;

@@ -2,6 +2,7 @@
 
 use engine::node::Wait;
 use engine::node::protocol::{Reply, ReplyBody};
+use sim_core::in_words;
 
 use super::cluster::{Event, Traffic};
 use super::results::values;
@@ -73,7 +74,7 @@ impl Round<'_> {
             // The request stays pending, because it may still commit.
             (ReplyBody::NotConnected, _) => {}
             (ReplyBody::Executed { output, snapshot, committed }, Some(pending)) => {
-                self.record(format!("client {client} gets {} rows at {snapshot:?}", values(output).len()));
+                self.record(in_words!("client {client} gets {} rows at {snapshot:?}", values(output).len()));
                 compare(self.scene, "the position of a commit", committed, &pending.committed)?;
                 self.judge_success(session, &pending, output, snapshot.unwrap_or(0))?;
             }
@@ -131,7 +132,7 @@ impl Round<'_> {
         if !self.loses_locks || !self.scene.one_in(3) {
             self.cluster.end_hold();
             self.cluster.hold = Some((self.scene.choose(&[node, node, other]), self.scene.choose(&TRAFFIC)));
-            self.record(format!("the network holds {:?}", self.cluster.hold));
+            self.record(in_words!("the network holds {:?}", self.cluster.hold));
             if !self.loses_locks || self.scene.one_in(4) {
                 return Ok(());
             }
