@@ -48,6 +48,8 @@ pub trait Client {
     async fn open_session(&mut self) -> u64 {
         self.id()
     }
+    /// A script is about to [send](Client::send) these statements. A client can hold them back here.
+    async fn hold(&mut self, _sql: &str) {}
     /// Sends statements without parameters, and gets their results as texts. A client of PostgreSQL's protocol sends them once,
     /// in one message, as a driver does. By default they are [executed](Client::execute) one by one.
     async fn send(&mut self, sql: &str) -> Answer {
@@ -79,11 +81,13 @@ pub struct Answer {
     pub committed: Option<u64>,
     /// The [sessions](Client::open_session) whose locks the statements have waited for, if the client knows them.
     pub waited_for: Vec<u64>,
+    /// When the result has come, if the client has asked further questions since.
+    pub at_ns: Option<u64>,
 }
 
 impl Answer {
     pub fn new(result: Result<Vec<Rows>, Failure>) -> Self {
-        Self { result, is_in_transaction: None, snapshot: None, committed: None, waited_for: Vec::new() }
+        Self { result, is_in_transaction: None, snapshot: None, committed: None, waited_for: Vec::new(), at_ns: None }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reads a scenario file. Each mistake is reported with its place.
 
-use sim_core::directed::Test;
+use sim_core::directed::{Ability, Test};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ impl ScenarioFile {
     /// Reads the content of the file at `path`, runs its setup, and checks its scripts and invariants. `open` gets the name of
     /// each further file. It returns the path and the content of that file, or why it cannot be read.
     pub fn read(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
-        let file = Reader { source: &Source::of_file(path, content)?, open, allows_commands: false }.read()?;
+        let file = Reader { source: &Source::of_file(path, content)?, open, venue: Venue::Cluster }.read()?;
         file.application.load()?;
         Ok(file)
     }
@@ -59,14 +59,30 @@ impl ScenarioFile {
     /// Like [`read`](Self::read), for a real server, which alone decides what SQL is valid. The file may have
     /// [commands](Self::commands).
     pub fn read_for_server(path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
-        Reader { source: &Source::of_file(path, content)?, open, allows_commands: true }.read()
+        Reader { source: &Source::of_file(path, content)?, open, venue: Venue::RealServer }.read()
     }
+
+    /// Like [`read`](Self::read), for another simulated system. All faults become those of its [test](Self::test), and the key `faults`
+    /// is left to the caller.
+    pub fn read_for(ability: Ability, path: &str, content: &[u8], open: Open<'_>) -> Result<Self, Mistake> {
+        let file = Reader { source: &Source::of_file(path, content)?, open, venue: Venue::System(ability) }.read()?;
+        file.application.load()?;
+        Ok(file)
+    }
+}
+
+/// Where a file is to run.
+#[derive(Clone, Copy)]
+enum Venue {
+    Cluster,
+    System(Ability),
+    RealServer,
 }
 
 struct Reader<'a> {
     source: &'a Source,
     open: Open<'a>,
-    allows_commands: bool,
+    venue: Venue,
 }
 
 impl Reader<'_> {
@@ -79,8 +95,10 @@ impl Reader<'_> {
     fn file(&self) -> Result<ScenarioFile, Flaw> {
         let document = DeTable::parse(&self.source.text).map_err(|error| syntax_error(&error))?;
         let top = Table::new(0, document.get_ref(), &KEYS, &KEYS)?;
+        let allows_commands = matches!(self.venue, Venue::RealServer);
+        let other_system = if let Venue::System(ability) = self.venue { Some(ability) } else { None };
         if let Some(item) = ["migrate", "worker"].iter().find_map(|key| top.items.get(key))
-            && !self.allows_commands
+            && !allows_commands
         {
             let message = format!("`{}` runs a program, and programs need a real database", item.key);
             return Err(item.flaw(message, "add --on postgres"));
@@ -99,17 +117,21 @@ impl Reader<'_> {
             Ok(WrittenFault { fault: faults::read(&table, &bounds)?, is_rare: table.flag("rare")? })
         };
         let (directed, written): (Vec<_>, Vec<_>) =
-            top.all("fault").into_iter().partition(|it| faults::is_directed(*it));
+            top.all("fault").into_iter().partition(|it| other_system.is_some() || faults::is_directed(*it));
         let faults = written.into_iter().map(fault).collect::<Result<Vec<_>, Flaw>>()?;
         let mut own_keys = ["system", "reach", "knobs", "options"].iter().filter_map(|key| top.items.get(key));
         let direction = own_keys.next().or(directed.first()).copied();
-        if let Some(item) = direction.filter(|_| self.allows_commands) {
+        if let Some(item) = direction.filter(|_| allows_commands) {
             return Err(item.flaw(
                 format!("this `{}` is for the simulated cluster", item.key),
                 "remove it, or run the file there",
             ));
         }
-        let test = Test::of(ABILITY, &self.source.file, &top, directed)?;
+        let mut test = Test::of(other_system.unwrap_or(ABILITY), &self.source.file, &top, directed)?;
+        if other_system.is_some() {
+            test.read_duration(&top)?;
+            nodes.inspect(|nodes| test.set("nodes", (*nodes).into()));
+        }
         let isolation = |item: Item<'_>| {
             let name = item.text()?;
             name.parse()
@@ -123,12 +145,12 @@ impl Reader<'_> {
             duration_us,
             timeout_ms: top.get("timeout", |item| item.duration(200_000..=15_000_000))?.map(|us| (us / 1_000) as u32),
             isolation: top.get("isolation", isolation)?,
-            random_faults: top.get("faults", random_faults)?,
+            random_faults: if other_system.is_some() { None } else { top.get("faults", random_faults)? },
             faults: faults.iter().map(|written| written.fault.clone()).collect(),
             application: Arc::new(Application { faults, ..self.application(&top, !workers.is_empty())? }),
             migration: top.get("migrate", workers::command)?,
             workers,
-            test: direction.map(|_| test),
+            test: (direction.is_some() || other_system.is_some()).then_some(test),
         })
     }
 

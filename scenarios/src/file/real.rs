@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use engine::sql::SqlState;
 use engine::sql::types::Value;
+use engine::sql::{self, SqlState};
 use sim_core::account::{Account, Vacuity};
 
 use super::application::{Application, IsolationLevel, Rule};
@@ -17,7 +17,7 @@ use super::transcript::Ending;
 use super::workers::MAX_WORKERS;
 use super::{Call, ScenarioFile, run};
 use crate::FaultsMode;
-use crate::client::{Client, Failure};
+use crate::client::{Client, Failure, Rows};
 use crate::faults::FaultClass;
 use crate::recorder::Recorder;
 use crate::workloads::{Session, backoff_us, real::is_transient};
@@ -215,12 +215,87 @@ pub async fn judge<C: Client>(
     judged.map_err(|objection| with_statements(objection, recorder))
 }
 
+/// Like [`judge`], on an Orrery that still has its old versions. The [`watched`] invariants are also evaluated at each position of its log
+/// after `first`, so they see every state that the database has had since.
+pub async fn judge_with_past<C: Client>(
+    application: &Application,
+    client: &mut C,
+    recorder: &Recorder,
+    first: u64,
+    account: &mut Account,
+) -> Result<(), Objection> {
+    let rules: Vec<Rule<'_>> = watched(application).collect();
+    for position in first..=position(client).await {
+        for rule in &rules {
+            let sql = format!("BEGIN READ ONLY AS OF SYSTEM TIME {position}; {}\n; COMMIT", query_of(rule));
+            let result = insist(client, &sql).await.map(|mut results| results.swap_remove(results.len() - 2));
+            if result.as_ref().is_err_and(|error| error.state == SqlState::SNAPSHOT_TOO_OLD) {
+                account.count(rule.item()).unchecked += 1;
+                continue;
+            }
+            rule.judge(&result, None, account).map_err(|it| with_writer(it, recorder, position > first, position))?;
+        }
+    }
+    judge(application, client, recorder, account).await
+}
+
+/// The position in Orrery's log at which a query reads now.
+pub async fn position<C: Client>(client: &mut C) -> u64 {
+    let results = insist(client, "SELECT orrery_snapshot()").await.expect("each Orrery has this function");
+    results[0].rows[0][0].as_ref().and_then(|text| text.parse().ok()).expect("a position is a number")
+}
+
+/// Sends statements until they get an answer that another try would not change. No transaction stays open.
+async fn insist<C: Client>(client: &mut C, sql: &str) -> Result<Vec<Rows>, sql::Error> {
+    let mut tries = 0;
+    loop {
+        client.open_session().await;
+        let answer = client.send(sql).await;
+        if answer.is_in_transaction == Some(true) {
+            _ = client.send("ROLLBACK").await;
+        }
+        match answer.result {
+            Ok(results) => return Ok(results),
+            Err(Failure::Failed(error)) if error.state == SqlState::SNAPSHOT_TOO_OLD => return Err(error),
+            Err(ref failure @ Failure::Failed(ref error)) if !is_temporary(failure) => return Err(error.clone()),
+            Err(_) => client.sleep(backoff_us(tries)).await,
+        }
+        tries += 1;
+    }
+}
+
+/// Blames the attempt that has committed at a position. If no client was told of that commit, it is one of those without an answer.
+fn with_writer(mut objection: Objection, recorder: &Recorder, is_after_setup: bool, position: u64) -> Objection {
+    if objection.kind != ObjectionKind::Invariant {
+        return objection;
+    }
+    let attempts = rules::attempts(recorder);
+    let has_written =
+        |it: &&rules::Attempt<'_>| it.transcript.statements.iter().any(|sent| sent.committed == Some(position));
+    if let Some(writer) = attempts.iter().find(has_written) {
+        objection.message = format!("{} by the commit of T{}", objection.message, writer.id);
+        (objection.at_ns, objection.serials) = (writer.complete, vec![writer.transcript.serial]);
+    } else if is_after_setup {
+        objection.message =
+            format!("{} by the commit at position {position}, of which no client was told", objection.message);
+        let lost = attempts.iter().filter(|it| matches!(it.transcript.ending, None | Some(Ending::Unknown)));
+        objection.serials = lost.map(|it| it.transcript.serial).collect();
+    } else {
+        objection.message += " by the setup, before any transaction";
+        objection.serials.clear();
+    }
+    with_statements(objection, recorder)
+}
+
+/// The statements of all attempts, as their clients saw them.
+pub fn interleaving(recorder: &Recorder) -> Interleaving {
+    Interleaving { transactions: rules::attempts(recorder).iter().filter_map(|it| it.transaction(&[])).collect() }
+}
+
 /// Adds the statements of the transactions that an objection names, and of those that overlap them.
 fn with_statements(mut objection: Objection, recorder: &Recorder) -> Objection {
     if !objection.serials.is_empty() {
-        let run = Interleaving {
-            transactions: rules::attempts(recorder).iter().filter_map(|it| it.transaction(&[])).collect(),
-        };
+        let run = interleaving(recorder);
         objection.evidence.extend(run.lines(&run.blame(|it| objection.serials.contains(&it.origin.serial))));
     }
     objection

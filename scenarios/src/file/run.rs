@@ -153,13 +153,15 @@ impl<C: Client> Run<'_, '_, C> {
     }
 
     async fn send(&mut self, sql: String) -> Result<Vec<Rows>, Failure> {
+        self.session.client.hold(&sql).await;
         let at = self.session.client.now();
         self.transcript().statements.push(Sent { sql: sql.clone(), at, ..Sent::default() });
         let answer = self.session.client.send(&sql).await;
         self.is_in_transaction = answer.is_in_transaction;
         let record = self.session.record();
         (record.snapshot, record.commit) = (record.snapshot.or(answer.snapshot), answer.committed.or(record.commit));
-        let reply = Reply::new(self.session.client.now(), &answer.result, answer.is_in_transaction == Some(true));
+        let at_ns = answer.at_ns.unwrap_or_else(|| self.session.client.now());
+        let reply = Reply::new(at_ns, &answer.result, answer.is_in_transaction == Some(true));
         let sent = self.transcript().statements.last_mut().expect("the statement is on record");
         (sent.snapshot, sent.committed) = (answer.snapshot, answer.committed);
         (sent.reply, sent.waited_for) = (Some(reply), answer.waited_for);

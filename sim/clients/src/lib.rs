@@ -35,4 +35,8 @@ pub use options::{Options, Promise, Protocol, Reads, Workload};
 pub use phases::{Phase, main};
 pub use protocols::postgres;
 pub use sql::story::{Cut, Story, Turn};
+#[doc(hidden)]
+pub use sql::story::{Frame, Progress};
+#[doc(hidden)]
+pub use sql::{Forecast, read_scenario_for};
 pub use sql::{complete, port_of, read_scenario, read_scenario_for_server};

@@ -86,6 +86,12 @@ impl Overrides {
             let (own, own_faults, own_ops) = read_test(Ability::of::<S>(), path)?;
             (test, selection, ops) = (Some(own), selection.or(own_faults), ops.or(own_ops));
         }
+        let plain = Self { ops, ..Self::with_faults(selection)? };
+        test.iter().try_for_each(|test| test.check::<S>(&|seed| S::draw(seed, &plain))).map_err(anyhow::Error::msg)?;
+        Ok(Self { test, ..plain })
+    }
+
+    pub fn with_faults(selection: Option<Selection>) -> anyhow::Result<Self> {
         let (faults, named_faults) = match selection {
             None => (None, None),
             Some(Selection::None) => (Some(FaultsMode::None), None),
@@ -101,9 +107,7 @@ impl Overrides {
                 (None, Some(names.into_iter().collect()))
             }
         };
-        let plain = Self { ops, faults, named_faults, test: None };
-        test.iter().try_for_each(|test| test.check::<S>(&|seed| S::draw(seed, &plain))).map_err(anyhow::Error::msg)?;
-        Ok(Self { test, ..plain })
+        Ok(Self { faults, named_faults, ..Self::default() })
     }
 
     /// Draws the scenario of a seed, and lets a directed test change it.
@@ -171,7 +175,7 @@ fn read_test(ability: Ability, path: &str) -> anyhow::Result<(Test, Option<Selec
     let content = files::read(path.as_ref())?;
     ensure!(
         !table::top_keys(&content).iter().any(|key| key == "transaction"),
-        "{path} has transactions, and the system `{system}` has a workload of its own: leave out --system, or write system = \"cluster\""
+        "{path} has transactions, and the system `{system}` has a workload of its own: use the program `sim` with the system `cluster` or `servers`"
     );
     let read = |top: &Table<'_>, test: &mut Test| {
         top.one_of("test", &["system"])?;

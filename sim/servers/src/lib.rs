@@ -8,7 +8,7 @@
 //! 2. The faults end. The cluster must settle, and the workload judges its history and what each node has.
 //! 3. Each *trial* puts one promise to the test on the healthy cluster (`trials`).
 //!
-//! The system [`twins`] plays generated programs on the same servers.
+//! The system [`twins`] plays generated programs on the same servers, and the [`stage`] lends them to other workloads.
 
 mod backup;
 mod branch;
@@ -43,6 +43,7 @@ mod scenario;
 mod sealed;
 mod space;
 mod sql;
+pub mod stage;
 mod stalled_log;
 mod stores;
 mod trials;
@@ -131,7 +132,7 @@ impl System for Servers {
     fn size(scenario: &Scenario, _: &Report) -> Size {
         let Scenario { nodes, clients, operations, steps, trials, .. } = scenario;
         let work = scenario.work();
-        let options = work.options() + scenario.environment.size() + scenario.stores.len() as u64;
+        let options = work.options() + scenario.options();
         let counts = [
             ("nodes", u64::from(*nodes)),
             ("clients", u64::from(*clients)),

@@ -166,7 +166,7 @@ pub async fn disturb(world: &Rc<World>) {
 }
 
 /// Heals the hardware, and waits for the cluster to recover. Soon afterwards, the faults so far explain no more errors.
-async fn end_faults(world: &Rc<World>) -> Result<(), Verdict> {
+pub async fn end_faults(world: &Rc<World>) -> Result<(), Verdict> {
     world.record.event(None, What::Peace);
     world.heal();
     settle(world).await?;

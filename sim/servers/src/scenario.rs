@@ -151,7 +151,7 @@ impl Scenario {
     }
 
     /// The time over which the operations are spread.
-    pub(super) fn duration(&self) -> Duration {
+    pub fn duration(&self) -> Duration {
         let drawn = Duration::from_millis(1_000 + self.steps.iter().map(|step| u64::from(step.after_ms)).sum::<u64>());
         drawn.max(Duration::from_micros(self.directions.duration_us.into()))
     }
@@ -178,7 +178,23 @@ impl Scenario {
         Shape { clients: self.clients, lists: self.lists }
     }
 
-    pub(super) fn forked(&self, fork: Fork) -> Self {
+    /// The same work on simpler clusters, for shrinking.
+    pub fn simpler_clusters(&self) -> Vec<Self> {
+        let environments =
+            self.environment.simpler().into_iter().map(|environment| Self { environment, ..self.clone() });
+        [Self { nodes: 1, ..self.clone() }, Self { stores: Vec::new(), ..self.clone() }]
+            .into_iter()
+            .chain(environments)
+            .collect()
+    }
+
+    /// How many options of the cluster differ from the default.
+    pub fn options(&self) -> u64 {
+        self.environment.size() + self.stores.len() as u64
+    }
+
+    #[must_use]
+    pub fn forked(&self, fork: Fork) -> Self {
         Self { fork: Some(fork), ..self.clone() }
     }
 
@@ -227,7 +243,7 @@ impl Scenario {
             .collect()
     }
 
-    pub(super) fn rows_of_cluster(&self) -> Vec<(String, String)> {
+    pub fn rows_of_cluster(&self) -> Vec<(String, String)> {
         let Self { nodes, latency_us, window, split_ppm, raft_log_size, peer_queue_size, retention, .. } = self;
         let rows = [
             ("nodes", nodes.to_string()),

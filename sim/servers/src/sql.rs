@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use engine::sql::Error;
 use engine_postgres::driver::{Reply, TextResult, encode, startup};
-use engine_postgres::message::{Backend, Bind, CancelKey, Frontend, Target};
+use engine_postgres::message::{Backend, Bind, CancelKey, Frontend, Status, Target};
 use futures_util::future::LocalBoxFuture;
 use server::hosting::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -30,6 +30,7 @@ pub struct Connection<'w> {
     /// The payloads of the notifications so far.
     pub notifications: Vec<String>,
     pub cancel_key: Option<CancelKey>,
+    pub is_in_transaction: bool,
     /// How long it waits for an answer.
     pub patience: Duration,
 }
@@ -52,6 +53,7 @@ impl<'w> Connection<'w> {
             prepared: BTreeMap::new(),
             notifications: Vec::new(),
             cancel_key: None,
+            is_in_transaction: false,
             patience: PATIENCE,
         };
         let mut all = vec![("user", "orrery")];
@@ -71,7 +73,7 @@ impl<'w> Connection<'w> {
         Ok(rows.map(|mut row| row.swap_remove(0).unwrap_or_default()).collect())
     }
 
-    async fn request(&mut self, request: Request<'_>) -> Result<Vec<TextResult>, Failure> {
+    pub async fn request(&mut self, request: Request<'_>) -> Result<Vec<TextResult>, Failure> {
         let query = |sql: &str| Frontend::Query(sql.to_owned().into());
         let messages = match request {
             Request::Query(sql) => vec![query(sql)],
@@ -125,6 +127,7 @@ impl<'w> Connection<'w> {
             reply.take(self.receive().await?).expect("the server follows the protocol");
         }
         self.cancel_key = self.cancel_key.or(reply.key);
+        self.is_in_transaction = reply.status.is_some_and(|status| status != Status::Idle);
         let is_fatal = reply.is_fatal;
         reply.into_texts().map_err(|Error { state, message, .. }| Failure::Error { state, message, is_fatal })
     }

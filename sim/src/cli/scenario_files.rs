@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use commands::{Progress, files};
 use scenarios::file::{self, IsolationLevel, ScenarioFile, export};
@@ -25,7 +25,8 @@ use crate::explain::recording::Recording;
 use crate::run::report::{number, row};
 use crate::run::verdict::Verdict;
 
-use crate::systems::Cluster;
+use crate::systems::application::{self, Application};
+use crate::systems::{Cluster, Sessions, Twins};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -37,9 +38,9 @@ pub(crate) enum Command {
     },
     /// Sweep a scenario file at each isolation level, and tell at which ones its rules hold
     Levels(Levels),
-    /// Write the statements of a failing trace as a script that repeats them on a plain PostgreSQL
+    /// Write the statements of a failing trace as a script that repeats them with psql
     Export {
-        /// The trace of a scenario file. Shrink it first
+        /// The trace of a scenario file, or of the system `sessions` or `twins`. Shrink it first
         path: PathBuf,
         /// The script to write
         #[arg(long, short, value_name = "PATH")]
@@ -108,13 +109,30 @@ impl Command {
             Self::Export { path, out } => {
                 refuse_same(&path, &out)?;
                 files::check_writable(&out)?;
-                files::write(&out, export(&Saved::read(&path)?)?.as_bytes())?;
-                let name = out.display();
-                print(&format!("wrote {name}; try it: createdb race && bash {name} postgres:///race\n"))?;
+                let (file, name) = (Saved::read(&path)?, program::word(&out));
+                let (script, command) = match export_sql(&file)? {
+                    Some(script) => (script, format!("psql -X -a -f {name}")),
+                    None => (export(&file)?, format!("createdb race && bash {name} postgres:///race")),
+                };
+                files::write(&out, script.as_bytes())?;
+                print(&format!("wrote {name}; try it: {command}\n"))?;
             }
         }
         Ok(0)
     }
+}
+
+/// `None` for a system whose failures are no wrong answers to SQL.
+fn export_sql(file: &Saved) -> anyhow::Result<Option<String>> {
+    let script = match &*file.system() {
+        Sessions::NAME => sim_sessions::script(&Trace::<Sessions>::parse(file)?.scenario),
+        Twins::NAME => sim_servers::twins::script(&Trace::<Twins>::parse(file)?.scenario),
+        _ => return Ok(None),
+    };
+    let advice = program::command_for("show -v", file.path());
+    script
+        .map(Some)
+        .map_err(|why| anyhow!("{} has no script, because {why}; `{advice}` tells all steps", file.path().display()))
 }
 
 fn export(file: &Saved) -> anyhow::Result<String> {
@@ -123,6 +141,9 @@ fn export(file: &Saved) -> anyhow::Result<String> {
         return sim_clusters::export(file);
     }
     let refusal = || format!("{} is no trace of a scenario file that breaks a rule", file.path().display());
+    if file.system() == Application::NAME {
+        return application::script(&Trace::<Application>::parse(file)?.scenario).with_context(refusal);
+    }
     ensure!(file.system() == Cluster::NAME, refusal());
     let Recording { scenario, report, footage } = Recording::of(Trace::<Cluster>::parse(file)?.scenario);
     let (Workload::File { application, isolation }, Verdict::Rule(finding)) = (&scenario.workload, &report.outcome)

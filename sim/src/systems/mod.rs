@@ -1,6 +1,7 @@
-//! The systems that `sim` can simulate. The cluster is in this crate, and each other one is a crate of its own. Each implements
+//! The systems that `sim` can simulate. The cluster and the [`application`] are in this crate, and each other one is a crate of its own. Each implements
 //! [`System`], so [`sim_core`] sweeps, shrinks and replays it.
 
+pub(crate) mod application;
 mod cluster;
 mod cluster_adapter;
 
@@ -28,6 +29,7 @@ pub(crate) fn subjects() -> Subjects {
     subjects.add(sim_sessions::adapter());
     subjects.add(sim_servers::adapter());
     subjects.add(sim_servers::twins::adapter());
+    subjects.add(application::adapter());
     subjects.add(sim_nodes::adapter());
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     subjects.add(sim_clusters::adapter());

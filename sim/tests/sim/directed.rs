@@ -152,3 +152,81 @@ fn a_stored_film_is_read() {
     let film = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/film-4.jsonl");
     assert_has(&Folder::new().sim(&format!("diff '{film}' '{film}'"), 0), &["equal digests"]);
 }
+
+#[test]
+fn a_scenario_file_runs_on_the_servers() {
+    let folder = with(RACE);
+    let failed = folder.sim("--system servers --scenario t.toml --seed 1 --trace f.json", 1);
+    assert_has(&failed, &["rule/invariant/counted", "by the commit of T", "UPDATE c SET n =", "read committed"]);
+    folder.sim("export f.json --out race.sh", 0);
+    let safe = RACE.replace("FROM c \\gset", "FROM c FOR UPDATE \\gset");
+    folder.write("safe.toml", &safe);
+    folder.sim("replay f.json --scenario safe.toml", 0);
+    let fault = "[[fault]]\non = { probe = 'a request waits for a lock' }\ncrash = 'that node'\nfor = '100ms'";
+    folder.write("t.toml", format!("system = 'servers'\n{safe}{fault}"));
+    assert_has(&folder.sim("--scenario t.toml --seed 1", 0), &["kill 1", "your rules"]);
+    folder.write("t.toml", format!("system = 'servers'\n{safe}{}", fault.replace("crash", "damage_log")));
+    assert_has(&folder.sim("--scenario t.toml --seed 1", 2), &["t.toml:", "damage_log"]);
+}
+
+/// No client reads the wrong state, and the next commit ends it.
+#[test]
+fn the_servers_are_judged_in_each_committed_state() {
+    let folder = with(
+        "nodes = 1\nclients = 1\nops = 2\nfaults = 'none'\nsetup = 'CREATE TABLE c AS SELECT 0 AS n'\n\
+        [[transaction]]\nname = 'flicker'\nscript = '''\nUPDATE c SET n = 1;\nUPDATE c SET n = 0;\n'''\n\
+        [[invariant]]\nname = 'zero'\nnever = 'SELECT n FROM c WHERE n <> 0'\n",
+    );
+    assert_has(&folder.sim("--system servers --scenario t.toml --seed 1", 1), &["by the commit of T1", "n = 1"]);
+}
+
+#[test]
+fn a_transcript_is_judged_and_becomes_a_script() {
+    let (folder, trace) = (Folder::new(), include_str!("../../../traces/sessions/label-of-a-nested-view.json"));
+    folder.write("t.json", trace.replace("(1, 0)", "(1, 7)"));
+    assert_has(&folder.sim("replay t.json", 1), &["dialogues/migrations", "expected: the rows (1, 7), (1, 1)"]);
+    folder.sim("export t.json --out t.sql", 0);
+    assert_has(
+        &folder.read("t.sql"),
+        &["'l2') \\;\n", "SELECT * FROM outer_view;\n-- expected: the rows (1, 7), (1, 1)\n"],
+    );
+    folder.write("t.json", trace.replacen("\"success\"", "{\"recorded\": \"another answer\"}", 1));
+    assert_has(&folder.sim("replay t.json", 5), &["other-dialogue"]);
+    folder.write("t.json", trace.replacen("\"client\": 1", "\"client\": 2", 1));
+    assert_has(&folder.sim("replay t.json", 2), &["transcript[1]", "no connection"]);
+}
+
+#[test]
+fn the_sample_of_an_application_passes() {
+    Folder::new().sim(&format!("test '{DIRECTED}/../../traces/application'"), 0);
+}
+
+/// The folders have a space in their names.
+#[test]
+#[ignore = "needs an optimised program in SIM_PROGRAM"]
+fn each_command_on_a_page_works_in_the_folder_of_its_sweep() {
+    let folder = with(RACE);
+    for system in ["cluster", "servers"] {
+        let sweep = format!("sweep --system {system} --scenario t.toml --seeds 1..2");
+        folder.sim(&format!("{sweep} --state 'night of {system}'"), 1);
+        folder.sim(&format!("{sweep} --failures 'failures of {system}' --shrink"), 1);
+    }
+    let mut pages = 0;
+    for system in ["cluster", "servers"] {
+        for name in [format!("night of {system}"), format!("night of {system}/groups"), format!("failures of {system}")]
+        {
+            let files = commands::files::list(&folder.path(&name)).unwrap();
+            for path in files.iter().filter(|path| path.extension().is_some_and(|it| it == "html")) {
+                let page = commands::files::read_text(path).unwrap();
+                let commands: Vec<&str> =
+                    page.split("-- replay ").skip(1).map(|rest| rest.split(['"', '<', '\n']).next().unwrap()).collect();
+                assert!(!commands.is_empty(), "{} offers no command", path.display());
+                for arguments in commands {
+                    assert_has(&folder.sim(&format!("replay {arguments}"), 1), &["verdict: the same"]);
+                }
+                pages += 1;
+            }
+        }
+    }
+    assert_eq!(pages, 6);
+}

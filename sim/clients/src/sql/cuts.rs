@@ -6,7 +6,7 @@ use engine::sql::{self, Category, Kind, Statement};
 
 /// The present transaction of a session.
 #[derive(Default)]
-pub(super) struct Forecast {
+pub struct Forecast {
     is_explicit: bool,
     has_written: bool,
 }

@@ -31,8 +31,10 @@ use commands::files;
 use scenarios::file::interleaving::Origin;
 use scenarios::file::{Application, Mistake, Objection, ObjectionKind, ScenarioFile, real};
 use sim_core::account::Account;
+use sim_core::directed::Ability;
 
 use self::commits::Ended;
+pub use self::cuts::Forecast;
 use self::plain::Plain;
 pub use self::relay::port_of;
 use self::watcher::Watcher;
@@ -57,9 +59,17 @@ pub fn read_scenario_for_server(path: &Path) -> Result<Arc<ScenarioFile>, Error>
     read_with(path, ScenarioFile::read_for_server)
 }
 
-type Read = fn(&str, &[u8], &dyn Fn(&str) -> Result<(String, Vec<u8>), String>) -> Result<ScenarioFile, Mistake>;
+/// Like [`read_scenario`], for another simulated system.
+pub fn read_scenario_for(ability: Ability, path: &Path) -> Result<Arc<ScenarioFile>, Error> {
+    read_with(path, |name, content, open| ScenarioFile::read_for(ability, name, content, open))
+}
 
-fn read_with(path: &Path, read: Read) -> Result<Arc<ScenarioFile>, Error> {
+type Open<'a> = &'a dyn Fn(&str) -> Result<(String, Vec<u8>), String>;
+
+fn read_with(
+    path: &Path,
+    read: impl Fn(&str, &[u8], Open<'_>) -> Result<ScenarioFile, Mistake>,
+) -> Result<Arc<ScenarioFile>, Error> {
     let open = |name: &str| {
         let other = path.parent().unwrap_or(Path::new("")).join(name);
         files::read(&other).map(|content| (other.display().to_string(), content)).map_err(|error| with_cause(&error))

@@ -130,7 +130,7 @@ impl Connection<'_, '_, '_> {
                 let Some(sql) = state.tap.current().filter(|_| is_due) else { continue };
                 let commits = state.forecast.follow(&sql);
                 drop(state);
-                let (hold_us, cut) = lock(&self.worker.progress).next(commits);
+                let (hold_us, cut) = lock(&self.worker.progress).count(commits);
                 std::thread::sleep(Duration::from_micros(hold_us));
                 self.begin(&mut lock(&self.state), &sql, cut.is_some());
                 if cut.is_some_and(|cut| !cut.is_after) {

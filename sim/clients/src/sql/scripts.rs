@@ -101,7 +101,7 @@ impl Client for Driver<'_, '_> {
     async fn send(&mut self, sql: &str) -> Answer {
         let commits = self.forecast.follow(sql);
         let progress = self.progress.as_mut().expect("a turn has begun");
-        let ((hold_us, cut), call) = (progress.next(commits), &progress.turn.call);
+        let ((hold_us, cut), call) = (progress.count(commits), &progress.turn.call);
         std::thread::sleep(Duration::from_micros(hold_us));
 
         let mut origin = Origin::default();

@@ -67,7 +67,7 @@ pub struct Cut {
 }
 
 /// What a seed may not choose.
-pub(crate) struct Frame {
+pub struct Frame {
     pub sessions: u32,
     pub turns: usize,
     /// The time that the turns should fill. Without it, the rounds follow each other closely.
@@ -77,7 +77,7 @@ pub(crate) struct Frame {
 }
 
 impl Story {
-    pub(crate) fn draw(file: &ScenarioFile, seed: u64, frame: &Frame) -> Self {
+    pub fn draw(file: &ScenarioFile, seed: u64, frame: &Frame) -> Self {
         let dice = &mut Dice::of([seed, DICE, 0, 0]);
         let has_workers = !file.workers().is_empty();
         // Workers take unequal times to start, so their holds must be longer.
@@ -110,7 +110,7 @@ impl Story {
     }
 
     /// An error holds the reason.
-    pub(crate) fn check(&self, file: &ScenarioFile, max_sessions: u32) -> Result<(), String> {
+    pub fn check(&self, file: &ScenarioFile, max_sessions: u32) -> Result<(), String> {
         if !(1..=MAX_TURNS).contains(&self.turns.len()) {
             return Err(format!("a story has 1 to {MAX_TURNS} turns, and not {}", self.turns.len()));
         }
@@ -167,7 +167,7 @@ fn hold(dice: &mut Dice, scale_us: u64) -> u64 {
 }
 
 /// How far a session has come within its turn.
-pub(super) struct Progress<'a> {
+pub struct Progress<'a> {
     pub turn: &'a Turn,
     statements: usize,
     commits: u32,
@@ -179,7 +179,7 @@ impl<'a> Progress<'a> {
     }
 
     /// Counts a statement. Returns for how many microseconds it is held, and how its connection is lost.
-    pub fn next(&mut self, commits: bool) -> (u64, Option<Cut>) {
+    pub fn count(&mut self, commits: bool) -> (u64, Option<Cut>) {
         let Turn { holds_us, cut, .. } = self.turn;
         let hold_us = self.statements.checked_rem(holds_us.len()).map_or(0, |place| holds_us[place]);
         let cut = cut.filter(|cut| commits && cut.commit == self.commits);

@@ -28,7 +28,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 pub(super) use causes::{AFTERMATH_NS, Cause, Causes, of as causes_of};
-pub(super) use database::{Client, Connecting, Database, Failure, PATIENCE, Request};
+pub use database::Failure;
+pub(super) use database::{Client, Connecting, Database, PATIENCE, Request};
 pub(super) use ingredients::Kind;
 pub(super) use work::{Shape, Work};
 

@@ -21,6 +21,7 @@ use sim_core::report::Report;
 use sim_core::shrink::{Dimension, Shrinker, Size};
 use sim_core::{Description, Played, Purpose, System};
 use sim_harness::Overrides;
+use sql_programs::{PRELUDE, Program};
 
 use super::{Fault, faults};
 pub use scenario::Scenario;
@@ -82,7 +83,7 @@ impl System for Twins {
             ("nodes", u64::from(cluster.nodes)),
             ("operations", program.len() as u64),
             ("faults", cluster.steps.len() as u64),
-            ("options", cluster.environment.size() + (cluster.stores.len() + spread) as u64),
+            ("options", cluster.options() + spread as u64),
         ];
         Size(counts.map(|(key, count)| Dimension::new(key, count)).to_vec())
     }
@@ -105,6 +106,24 @@ impl System for Twins {
     }
 }
 
+/// Plays a scenario, and returns its program as a script for psql, with the answer of each twin. An error says why there is none.
+pub fn script(scenario: &Scenario) -> Result<String, String> {
+    let outcome = play::play(scenario, Purpose::Verdict).report.outcome;
+    let finding = outcome.finding().filter(|_| outcome.is_broken()).ok_or("its run does not fail")?;
+    let program = Program(scenario.program.iter().map(scenario::Line::step).collect());
+    if let Some(step) = program.0.iter().find(|step| step.text.starts_with('\\')) {
+        return Err(format!("psql cannot send these messages of its program: {}", step.text));
+    }
+    let comment = |text: &str| text.lines().map(|line| format!("-- {line}\n")).collect::<Vec<_>>().concat();
+    let advice = "Run it in a new database. Each further session needs a psql of its own, which begins with SET search_path = dp.";
+    let head = comment(&format!("{}: {}\n{advice}", outcome.signature(), finding.message));
+    let end = comment(&format!(
+        "In the simulation, where the plain twin has the expected answer:\n{}",
+        finding.evidence.join("\n")
+    ));
+    Ok(format!("{head}{PRELUDE};\nSET search_path = dp;\n\n{program}\n{end}"))
+}
+
 /// The system as a subject of the command line.
 pub fn adapter() -> Adapter<Twins> {
     let about = "one SQL program on a plain server and on a cluster, which must answer alike";
@@ -119,14 +138,7 @@ fn simplify_cluster(shrinker: &mut Shrinker<'_, Twins>) {
     );
     loop {
         let best = shrinker.best().clone();
-        let cluster = &best.cluster;
-        let environments = cluster.environment.simpler().into_iter();
-        let clusters = [
-            super::Scenario { nodes: 1, ..cluster.clone() },
-            super::Scenario { stores: Vec::new(), ..cluster.clone() },
-        ]
-        .into_iter()
-        .chain(environments.map(|environment| super::Scenario { environment, ..cluster.clone() }));
+        let clusters = best.cluster.simpler_clusters().into_iter();
         let candidates =
             clusters.map(|cluster| with(&best, cluster)).chain([Scenario { gateways: [0; 3], ..best.clone() }]);
         if !shrinker.adopt(candidates.filter(|candidate| *candidate != best).collect()) {
