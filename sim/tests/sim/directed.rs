@@ -164,7 +164,7 @@ fn a_scenario_file_runs_on_the_servers() {
     folder.sim("replay f.json --scenario safe.toml", 0);
     let fault = "[[fault]]\non = { probe = 'a request waits for a lock' }\ncrash = 'that node'\nfor = '100ms'";
     folder.write("t.toml", format!("system = 'servers'\n{safe}{fault}"));
-    assert_has(&folder.sim("--scenario t.toml --seed 1", 0), &["kill 1", "your rules"]);
+    assert_has(&folder.sim("--scenario t.toml --seed 1", 0), &["process crash 1", "your rules"]);
     folder.write("t.toml", format!("system = 'servers'\n{safe}{}", fault.replace("crash", "damage_log")));
     assert_has(&folder.sim("--scenario t.toml --seed 1", 2), &["t.toml:", "damage_log"]);
 }
