@@ -78,7 +78,7 @@ fn a_mistake_in_a_test_is_named() {
         ("system = 'nodes'\nseeds = '5'", "first..end"),
         (&format!("system = 'nodes'\n{fault}crash = 'that node'"), "only a probe has"),
         (&format!("system = 'store'\n{fault}pause = 1"), "use power_off"),
-        (&format!("system = 'servers'\n{RACE}"), "has a workload of its own"),
+        (&format!("system = 'twins'\n{RACE}"), "has a workload of its own"),
     ] {
         assert_has(&with(test).sim("test t.toml", 2), &["t.toml", words]);
     }
