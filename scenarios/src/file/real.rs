@@ -225,7 +225,12 @@ pub async fn judge_with_past<C: Client>(
     account: &mut Account,
 ) -> Result<(), Objection> {
     let rules: Vec<Rule<'_>> = watched(application).collect();
-    for position in first..=position(client).await {
+    let last = position(client).await;
+    // Nothing says what the clients had been told at a position, so these rules see only the last state.
+    for rule in application.rules().filter(|rule| rule.is_lasting() && rule.asks_told()) {
+        account.count(rule.item()).unchecked += last - first;
+    }
+    for position in first..=last {
         for rule in &rules {
             let sql = format!("BEGIN READ ONLY AS OF SYSTEM TIME {position}; {}\n; COMMIT", query_of(rule));
             let result = insist(client, &sql).await.map(|mut results| results.swap_remove(results.len() - 2));

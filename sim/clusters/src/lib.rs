@@ -11,7 +11,7 @@
 //! | `site` | finds and hashes the programs on this machine, and runs the setups once |
 //! | `plan`, `worker` | turn a scenario into a plan of the supervisor, and play that in another process |
 //! | `run`, `timeline`, `crash`, `vacuity`, `verdict` | put events, logs and operations in order, and judge them |
-//! | `shrink`, `race`, `why`, `page` | explain a failure |
+//! | `shrink`, `race`, `why`, `story` | explain a failure |
 //! | `system`, `cli` | offer all this to the core and to the user |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
