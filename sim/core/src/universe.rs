@@ -75,6 +75,11 @@ impl Universe {
         self.0.without_each_fault()
     }
 
+    /// Whether [`Self::with_fault`] can add any.
+    pub(crate) fn takes_faults(&self) -> bool {
+        self.0.takes_faults()
+    }
+
     /// Adds a fault from a line with the keys of a `[[fault]]`, and also returns it in words. Its time is one of the story, in which the
     /// faults begin at `begin_us`.
     pub(crate) fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Self)> {
@@ -127,6 +132,8 @@ trait Erased {
     fn trace(&self, report: &Report, needs: Vec<Item>) -> Vec<u8>;
 
     fn without_each_fault(&self) -> Vec<(String, Universe)>;
+
+    fn takes_faults(&self) -> bool;
 
     fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Universe)>;
 
@@ -189,6 +196,10 @@ impl<S: System> Erased for Typed<S> {
             all.push((directions.faults.remove(place).to_string(), scenario));
         }
         all.into_iter().map(|(fault, scenario)| (fault, Universe::of::<S>(scenario))).collect()
+    }
+
+    fn takes_faults(&self) -> bool {
+        S::directions(&mut self.0.clone()).is_some()
     }
 
     fn with_fault(&self, line: &str, begin_us: u64) -> anyhow::Result<(String, Universe)> {

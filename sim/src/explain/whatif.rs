@@ -16,7 +16,7 @@ use crate::run::Cluster;
 
 pub(crate) fn run(scenario: &Scenario, arguments: &WhatIf) -> anyhow::Result<u8> {
     let WhatIf { without, with, out, .. } = arguments;
-    let Some(mut changes) = arguments.begin(&list(scenario))? else { return Ok(0) };
+    let Some(mut changes) = arguments.begin(&list(scenario), true)? else { return Ok(0) };
     let (mut changed, mut numbers) = (scenario.clone(), 1..);
     changed.faults.retain(|_| numbers.next().is_some_and(|number| !without.contains(&number)));
     changed.fates.retain(|_| numbers.next().is_some_and(|number| !without.contains(&number)));

@@ -62,12 +62,12 @@ pub struct ChangedOperation {
 
 impl WhatIf {
     /// Checks the options against the faults of the trace, and returns those to leave out, in words. Without any change, it
-    /// lists the faults instead, and returns `None`.
-    pub fn begin(&self, faults: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+    /// lists the faults instead, and returns `None`. `can_add` says whether the system takes further faults.
+    pub fn begin(&self, faults: &[String], can_add: bool) -> anyhow::Result<Option<Vec<String>>> {
         let Self { path, without, with, out, json } = self;
         if without.is_empty() && with.is_empty() {
             ensure!(out.is_none(), "--out needs a change: add --without or --with");
-            return if *json { print_json(&faults) } else { print(&numbered(faults)) }.map(|()| None);
+            return if *json { print_json(&faults) } else { print(&numbered(faults, can_add)) }.map(|()| None);
         }
         if let Some(out) = out {
             ensure!(!files::are_same(path, out), "--out {} is the trace itself: choose another file", out.display());
@@ -75,7 +75,7 @@ impl WhatIf {
         }
         let change = |number: &usize| {
             let fault = number.checked_sub(1).and_then(|place| faults.get(place));
-            let fault = fault.with_context(|| format!("there is no fault {number}\n{}", numbered(faults)))?;
+            let fault = fault.with_context(|| format!("there is no fault {number}\n{}", numbered(faults, can_add)))?;
             Ok(format!("without {fault}"))
         };
         without.iter().map(change).collect::<anyhow::Result<_>>().map(Some)
@@ -107,7 +107,7 @@ const AROUND: usize = 6;
 /// Compares the stories of the two runs.
 pub(super) fn run(universe: Universe, arguments: &WhatIf) -> anyhow::Result<u8> {
     let faults: Vec<String> = universe.without_each_fault().into_iter().map(|(fault, _)| fault).collect();
-    let Some(mut changes) = arguments.begin(&faults)? else { return Ok(0) };
+    let Some(mut changes) = arguments.begin(&faults, universe.takes_faults())? else { return Ok(0) };
     let before = universe.play_for(Purpose::Story);
     let begin_ns = before.story.iter().find(|event| event.what == What::Unrest).map_or(0, |event| event.at_ns);
     let mut changed = universe;
@@ -142,10 +142,16 @@ pub(super) fn run(universe: Universe, arguments: &WhatIf) -> anyhow::Result<u8> 
     Ok(arguments.end(changes, &report.account, &difference, false))
 }
 
-fn numbered(faults: &[String]) -> String {
+fn numbered(faults: &[String], can_add: bool) -> String {
     let mut text = if faults.is_empty() { "the trace has no single faults\n".to_owned() } else { String::new() };
     (1..).zip(faults).for_each(|(number, fault)| row(&mut text, &format!("{number:>4}  "), fault));
-    text + "leave one out with --without N, or add one with --with 'at = \"2s\", crash = \"leader\"'\n"
+    if !faults.is_empty() {
+        text.push_str("leave one out with --without N\n");
+    }
+    if can_add {
+        text.push_str("add one with --with 'at = \"2s\", crash = \"leader\"'\n");
+    }
+    text
 }
 
 fn text(
