@@ -3,7 +3,8 @@
 //! The failing scenario and its [neighbours](crate::neighbours) are played. Each run shows *signs*: the basic blocks that it enters,
 //! the probes that it passes, the rules that it breaks, its faults, its log, and the stack of its panic. A sign is suspect if the failing
 //! runs show it, and the passing ones do not. This is statistical fault localization (Liblit et al., "Scalable Statistical Bug
-//! Isolation", PLDI 2005). The ranking is evidence and no proof: a line that runs in every universe can be wrong too.
+//! Isolation", PLDI 2005). A line that runs in every universe can be wrong too, so a function also gains by the words that its name shares
+//! with the finding. The ranking is evidence and no proof.
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod blocks;
@@ -13,6 +14,7 @@ mod ranking;
 mod source;
 mod spectrum;
 mod symbols;
+mod words;
 
 use std::backtrace::Backtrace;
 use std::time::Duration;
@@ -139,7 +141,7 @@ fn rank(
     let rules = broken_rules(Run::Original);
     // The audit costs a further run, and only rules that the scenario itself breaks are suspects.
     let needs_audit = !rules.is_empty();
-    let (_, signs) = observe(&coverage, Run::Original, rules);
+    let (outcome, signs) = observe(&coverage, Run::Original, rules);
     if signs.is_empty() {
         return vec![
             "no suspects: the code under test cannot be watched, and the run has no probes, faults or log".into(),
@@ -161,5 +163,6 @@ fn rank(
         }
         progress.advance(1);
     }
-    comparison.lines(&signs)
+    let finding = outcome.finding().map(|finding| format!("{} {}", finding.anomaly, finding.message));
+    comparison.lines(&signs, &finding.unwrap_or_default())
 }

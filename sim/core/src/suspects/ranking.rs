@@ -2,12 +2,14 @@
 //!
 //! A correct engine breaks no rule and does not panic, so these signs come first. All others mean something only beside runs that
 //! pass. Hundreds of blocks often separate the runs equally well, because all that follows a wrong decision is new too. So a block
-//! counts more if the run leaves the path of the passing ones there, and if that is shortly before the failure.
+//! counts more if the run leaves the path of the passing ones there, and if that is shortly before the failure. A function
+//! counts more if its name has [words](super::words) of the finding. Functions of one module tend to stand and fall together, so each
+//! module gets one place before any gets a second one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::source;
 use super::spectrum::Sign;
+use super::{source, words};
 
 /// How many suspects are shown, and how many of them can be broken rules.
 const SHOWN: usize = 3;
@@ -25,11 +27,14 @@ const CLEAR_CONTRAST: f64 = 0.3;
 /// How many of the best signs are looked up in the source. One function can have dozens of them.
 const CANDIDATES: usize = 400;
 
-/// A block that so many passing runs have entered is no suspect.
+/// A block that so many passing runs have entered is not watched any longer. It counts as one that all runs enter.
 const CLEARING_RUNS: usize = 12;
 
 /// For a block that fewer passing runs enter than the one before it.
 const DEPARTURE_WEIGHT: f64 = 2.0;
+
+/// A word that one function in 32 has then doubles the score.
+const WORDS_EXPONENT: f64 = 0.2;
 
 /// The distance to the failure counts the blocks that are first entered later. The very last ones only report the failure, so
 /// this much is added to all.
@@ -70,9 +75,10 @@ pub(super) struct Comparison {
 
 impl Comparison {
     /// A title, the suspects among the signs of a failing run, and what limits their worth.
-    pub fn lines(&self, signs: &[Sign]) -> Vec<String> {
+    pub fn lines(&self, signs: &[Sign], finding: &str) -> Vec<String> {
         let Self { failing, passing } = self;
-        let ranked = self.ranked(signs);
+        let matches = words::matches(finding, signs.iter().filter_map(Sign::function));
+        let ranked = self.ranked(signs, &matches);
         let rules = signs.iter().filter(|sign| matches!(sign, Sign::Rule(_))).take(RULES);
         let stack = || signs.iter().filter(|sign| matches!(sign, Sign::Panic(_)));
         let all = rules.chain(stack().take(1)).chain(ranked.iter().copied()).chain(stack());
@@ -86,19 +92,29 @@ impl Comparison {
             let path = source_of(sign).map(|source| source.function.as_str()).or_else(|| sign.function());
             named.insert(path.and_then(|path| path.rsplit("::").next()))
         });
-        let functions: Vec<&Sign> = functions.take(SHOWN + FURTHER).collect();
+        let mut modules = BTreeSet::new();
+        let (firsts, seconds): (Vec<&Sign>, Vec<&Sign>) = functions.partition(|&sign| {
+            let module = source_of(sign).map(|source| source.file.as_str()).or_else(|| sign.module());
+            module.is_none_or(|module| modules.insert(module))
+        });
+        let functions: Vec<&Sign> = firsts.into_iter().chain(seconds).take(SHOWN + FURTHER).collect();
+        let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;
         let suspects: Vec<&Sign> = functions.iter().copied().chain(others).take(SHOWN).collect();
 
         let line = |sign: &Sign| {
             let text = source_of(sign).map_or_else(|| sign.to_string(), ToString::to_string);
-            format!("{text} ({} failing, {} passing)", failing.showing(sign), passing.showing(sign))
+            let has_words = sign.function().is_some_and(|function| matches[function] > 0.0);
+            let words = if has_words && !is_clear(sign) { "; a word of the finding" } else { "" };
+            if self.is_cleared(sign) {
+                return format!("{text} (most runs{words})");
+            }
+            format!("{text} ({} failing, {} passing{words})", failing.showing(sign), passing.showing(sign))
         };
         let mut lines = vec![format!("suspects, from {} failing and {} passing runs", failing.count, passing.count)];
         lines.extend(suspects.iter().zip(1..).map(|(sign, rank)| format!("{rank}. {}", line(sign))));
         let place = |sign: &&Sign| source_of(sign).map_or_else(|| sign.who(), ToString::to_string);
         let further: Vec<String> = functions.iter().skip(SHOWN).map(place).collect();
         lines.extend((!further.is_empty()).then(|| format!("then: {}", further.join(", "))));
-        let is_clear = |sign: &Sign| self.contrast(sign) >= CLEAR_CONTRAST;
         let event = ranked.iter().find(|sign| matches!(sign, Sign::Probe { .. } | Sign::Fault(_)) && is_clear(sign));
         lines.extend(event.filter(|sign| !suspects.contains(sign)).map(|sign| format!("also: {}", line(sign))));
         match (failing.count < ENOUGH_RUNS, passing.count < ENOUGH_RUNS) {
@@ -120,29 +136,40 @@ impl Comparison {
     /// Whether a block can still become a suspect. To watch the others would only cost time.
     pub fn is_candidate(&self, address: usize) -> bool {
         let block = Sign::Block(address);
-        self.failing.showing(&block) > 0 && self.passing.showing(&block) < CLEARING_RUNS
+        self.failing.showing(&block) > 0 && !self.is_cleared(&block)
     }
 
+    fn is_cleared(&self, sign: &Sign) -> bool {
+        sign.address().is_some() && self.passing.showing(sign) >= CLEARING_RUNS
+    }
+
+    /// 0 without passing runs.
     fn contrast(&self, sign: &Sign) -> f64 {
-        self.failing.share(sign) - self.passing.share(sign)
+        let is_known = self.passing.count > 0 && !self.is_cleared(sign);
+        if is_known { self.failing.share(sign) - self.passing.share(sign) } else { 0.0 }
     }
 
-    /// The signs that failing runs show more often than passing ones, the best first.
-    fn ranked<'a>(&self, signs: &'a [Sign]) -> Vec<&'a Sign> {
+    /// The signs of functions, and the others that failing runs show more often than passing ones. The best comes first.
+    fn ranked<'a>(&self, signs: &'a [Sign], matches: &BTreeMap<&str, f64>) -> Vec<&'a Sign> {
         let score = |(place, sign): (usize, &'a Sign)| {
-            let passes = self.passing.showing(sign);
+            let (failing_share, passes) = if self.is_cleared(sign) {
+                (1.0, self.passing.count)
+            } else {
+                (self.failing.share(sign), self.passing.showing(sign))
+            };
             let (distance, departs) = match sign {
-                Sign::Block(address) if self.is_candidate(*address) => {
+                Sign::Block(_) => {
                     let departs = signs[..place].last().is_some_and(|before| self.passing.showing(before) > passes);
                     (signs.len() - place + LEAST_DISTANCE, departs)
                 }
-                Sign::Rule(_) | Sign::Panic(_) | Sign::Block(_) => return None,
+                Sign::Rule(_) | Sign::Panic(_) => return None,
                 Sign::Probe { .. } | Sign::Fault(_) | Sign::LogLine(_) => (PLAIN_DISTANCE, false),
             };
+            let words = sign.function().map(|function| (WORDS_EXPONENT * matches[function]).exp());
             let weight = (distance as f64).powf(-0.3) * if departs { DEPARTURE_WEIGHT } else { 1.0 };
             // Wrong code can run without harm, but no run fails without it. So a failing run that lacks a sign counts most.
-            let separation = self.failing.share(sign).powi(2) / (passes + 1) as f64;
-            (self.passing.count > 0 && self.contrast(sign) > 0.0).then_some((separation * weight, sign))
+            let separation = failing_share.powi(2) / (passes + 1) as f64;
+            (words.is_some() || self.contrast(sign) > 0.0).then(|| (separation * weight * words.unwrap_or(1.0), sign))
         };
         let mut scored: Vec<(f64, &Sign)> = signs.iter().enumerate().filter_map(score).collect();
         scored.sort_by(|one, other| other.0.total_cmp(&one.0));
@@ -164,7 +191,7 @@ mod tests {
                 runs.add(signs(text));
             }
         }
-        comparison.lines(&signs(failing[0]))
+        comparison.lines(&signs(failing[0]), "")
     }
 
     #[test]
@@ -184,8 +211,21 @@ mod tests {
         let mut comparison = Comparison::default();
         comparison.failing.add(signs.to_vec());
         comparison.passing.add(vec![Sign::Block(1)]);
-        let ranked: Vec<usize> = comparison.ranked(&signs).into_iter().filter_map(Sign::address).collect();
+        let ranked: Vec<usize> =
+            comparison.ranked(&signs, &BTreeMap::new()).into_iter().filter_map(Sign::address).collect();
         assert_eq!(ranked, [2, 4, 3]);
+    }
+
+    #[test]
+    fn words_decide_between_functions_that_all_runs_enter_and_modules_take_turns() {
+        let functions = ["db::log::append", "db::log::Log::sync", "db::sql::parse", "db::log::checkpoint"];
+        let signs = functions.map(|function| Sign::Probe { name: "p".into(), function: Some(function) });
+        let mut comparison = Comparison::default();
+        comparison.failing.add(signs.to_vec());
+        let lines = comparison.lines(&signs, "the checkpoint has no effect");
+        let named: Vec<_> = lines[1..4].iter().filter_map(|line| line.split('`').nth(1)).collect();
+        assert_eq!(named, ["checkpoint", "parse", "append"]);
+        assert!(lines[1].ends_with("(1 failing, 0 passing; a word of the finding)"), "{lines:?}");
     }
 
     #[test]

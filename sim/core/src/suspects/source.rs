@@ -10,7 +10,7 @@ use super::symbols;
 pub(super) struct SourceLine {
     /// Without its module.
     pub function: String,
-    file: String,
+    pub file: String,
     line: u32,
 }
 

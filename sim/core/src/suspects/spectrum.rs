@@ -44,9 +44,13 @@ impl Sign {
             Self::Fault(_) | Self::LogLine(_) => None,
         }
     }
-}
 
-impl Sign {
+    /// The path of the function, up to its type.
+    pub fn module(&self) -> Option<&str> {
+        let (path, _) = self.function()?.rsplit_once("::")?;
+        Some(path.find(char::is_uppercase).map_or(path, |start| path[..start].trim_end_matches(':')))
+    }
+
     /// Like `` `commit` in engine::node ``.
     pub fn who(&self) -> String {
         if let Self::Rule(place) = self {
