@@ -178,6 +178,9 @@ fn the_servers_are_judged_in_each_committed_state() {
         [[invariant]]\nname = 'zero'\nnever = 'SELECT n FROM c WHERE n <> 0'\n",
     );
     assert_has(&folder.sim("--system servers --scenario t.toml --seed 1", 1), &["by the commit of T1", "n = 1"]);
+    // Nothing says what the clients had been told in a past state, so such a rule gets no plain pass.
+    folder.write("t.toml", folder.read("t.toml").replace("n <> 0'", "n <> 0 AND EXISTS (SELECT FROM sim.told)'"));
+    assert_has(&folder.sim("--system servers --scenario t.toml --seed 1", 0), &["untested=1"]);
 }
 
 #[test]
