@@ -7,7 +7,8 @@
 //! To make room here, `a` loses its mark and is queued again, and `b` is evicted. A hit only sets the mark, so readers
 //! share the latch. Nobody holds it while the disk reads. Blocks of removed tables are not used again, and so drop out.
 //!
-//! The filters and indexes of all tables stay in memory, and the blocks get what those leave.
+//! The filters and indexes of all tables stay in memory, and the blocks get what those leave. One block that alone is larger than that
+//! stays beside them, because each seek near its key would otherwise read, check and decrypt it again.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,9 +32,21 @@ struct Blocks {
     leaves: hashbrown::HashMap<Key, (Arc<Leaf>, AtomicBool), FxBuildHasher>,
     queue: VecDeque<Key>,
     bytes: usize,
+    /// It does not count in `bytes`.
+    oversized: Option<(Key, Arc<Leaf>)>,
 }
 
 impl Blocks {
+    fn get(&self, key: Key, marks: bool) -> Option<Arc<Leaf>> {
+        let Some((leaf, used)) = self.leaves.get(&key) else {
+            return self.oversized.as_ref().filter(|(kept, _)| *kept == key).map(|(_, leaf)| Arc::clone(leaf));
+        };
+        if marks {
+            used.store(true, Relaxed);
+        }
+        Some(Arc::clone(leaf))
+    }
+
     fn evict(&mut self, capacity: usize) {
         while self.bytes > capacity {
             let oldest = self.queue.pop_front().expect("a new block alone fits");
@@ -110,16 +123,13 @@ impl Cache {
     /// A block, from the cache or else from the disk.
     pub fn block<D: Disk>(&self, table: &Table<D>, block: usize) -> Result<Arc<Leaf>, Error> {
         let (key, notices) = ((table.number(), block), self.frozen.load(Relaxed) == 0);
-        if let Some((leaf, used)) = self.blocks.read().leaves.get(&key) {
-            if notices {
-                used.store(true, Relaxed);
-                self.hits.fetch_add(1, Relaxed);
-            }
-            return Ok(Arc::clone(leaf));
+        if let Some(leaf) = self.blocks.read().get(key, notices) {
+            self.hits.fetch_add(notices.into(), Relaxed);
+            return Ok(leaf);
         }
         self.misses.fetch_add(notices.into(), Relaxed);
         let leaf = Arc::new(table.read(block)?);
-        if notices && weight(&leaf) <= self.capacity {
+        if notices {
             self.insert(key, &leaf);
         }
         Ok(leaf)
@@ -129,6 +139,10 @@ impl Cache {
         let blocks = &mut *self.blocks.write();
         // Another reader may have read the block at the same time.
         if blocks.leaves.contains_key(&key) {
+            return;
+        }
+        if weight(leaf) > self.capacity {
+            blocks.oversized = Some((key, Arc::clone(leaf)));
             return;
         }
         blocks.bytes += weight(leaf);
