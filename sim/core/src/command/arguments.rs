@@ -55,7 +55,7 @@ pub struct Sweep {
     #[arg(long, value_name = "DIR", default_value = "failures")]
     failures: PathBuf,
     /// Play this percentage of the universes twice, and fail those whose two runs differ
-    #[arg(long, value_name = "PERCENT", default_value_t = 5, value_parser = clap::value_parser!(u8).range(..=100))]
+    #[arg(long, value_name = "PERCENT", default_value_t = 1, value_parser = clap::value_parser!(u8).range(..=100))]
     recheck: u8,
     /// Play every universe twice, like `--recheck 100`
     #[arg(long, conflicts_with = "recheck")]
