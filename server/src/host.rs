@@ -78,11 +78,12 @@ impl<O: Observer> Host<O> {
         mut observer: O,
     ) -> Result<Self, Error> {
         let files = TemporaryFiles::open(disk.clone()).map_err(node::Error::from)?.sharing(hub.memory.clone());
-        let config = Config {
+        let mut config = Config {
             server_settings: serves.then(|| Arc::new(hub.settings.clone()) as _),
             temporary_files: Some(files.clone()),
             ..config(description, &hub.settings.get(), plugins)
         };
+        config.gateway.reads_in_parallel = hub.runtime.has_several_cores();
         let node = start(config, &hub.settings.get(), disk.clone(), hub.runtime.random()?, &mut observer)?;
         if cluster.is_none() && !is_alone(&node) {
             return Err(Error::Member(description.id.get()));

@@ -38,12 +38,12 @@ impl Job {
         self.files.memory()
     }
 
-    /// Fails the statement, because the system gives no thread for it.
+    /// Fails the statement, because the system gives no thread for it. A short query runs on this thread instead.
     pub fn refuse(self, reason: &io::Error) {
         let message = format!("cannot start a thread for the statement: {reason}");
         let error = sql::Error::new(SqlState::INSUFFICIENT_RESOURCES, message)
             .with_hint("try again later, or raise the server's limit of threads (ulimit -u, TasksMax)");
-        hand_back(self.statement.refuse(error), &self.inbox);
+        hand_back(self.statement.run_if_short(&self.replica, error), &self.inbox);
     }
 
     /// Runs the statement, and passes its rows on as they come. It blocks its thread while the client does not take them.

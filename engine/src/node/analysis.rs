@@ -81,6 +81,7 @@ impl Node {
             cancelled: Arc::default(),
             spills: false,
             advance: None,
+            untried: None,
             plugins: self.gateway.plugins.clone(),
         };
         *running = Some(Running { statement, tables, snapshot, _canceller: Canceller::new(&job, None) });

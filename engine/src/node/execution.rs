@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::answers::executed;
 use super::commits::Request;
 use super::gateway::Gateway;
-use super::job::{Canceller, Done, Job, Place};
+use super::job::{Canceller, Done, Job, Place, ShortLimits};
 use super::machine::Machine;
 use super::protocol::ClientId;
 use super::session::{Execution, Waiting};
@@ -44,6 +44,7 @@ impl Gateway {
                         spills: false,
                         plugins,
                         advance,
+                        untried: None,
                     },
                     machine,
                     out,
@@ -70,7 +71,13 @@ impl Gateway {
             inputs.set_tables_are_locked(self.blocks_queries);
         }
         job.spills = self.options.stages_commits();
-        let result = job.run_at_once(&machine.store(), &self.options, self.space.temporary.is_some());
+        let limits = ShortLimits::new(&self.options, self.space.temporary.is_some());
+        if self.is_worth_a_thread(&job) {
+            probe!("a short query runs on another thread");
+            out.jobs.push(Job { untried: Some(limits), ..job });
+            return Ok(());
+        }
+        let result = job.run_at_once(&machine.store(), limits);
         if let Some(result) = result {
             return self.finish(job.done(result), out);
         }
@@ -105,6 +112,7 @@ impl Gateway {
         if canceller.has_timed_out() && has_failed_with(SqlState::QUERY_CANCELED) {
             done.result = Err(done.variables.options().settings.timed_out().into());
         }
+        self.note_work(&done);
         self.lock(done, out)
     }
 

@@ -563,6 +563,7 @@ impl Gateway {
                 spills: false,
                 plugins,
                 advance: None,
+                untried: None,
             },
             machine,
             out,

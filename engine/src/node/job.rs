@@ -8,6 +8,7 @@
 //! | the session | what happens | what follows |
 //! | --- | --- | --- |
 //! | runs a statement | it needs too many steps to plan or to run, or temporary files | the session waits for a job, which takes its transaction along |
+//! | runs a query | it is likely to be worth [another thread](super::parallel_reads) | the same; the job first runs it as the node would have |
 //! | waits for a job | the job returns | the session takes the transaction back, and answers or commits |
 //! | waits for a job | [`Node::cancel`](super::Node::cancel), or `statement_timeout` | the statement fails at its next step, and the job returns |
 //! | waits for a job | a newer request, the end of the connection, the idle timeout | the job is cancelled, and the transaction is rolled back |
@@ -72,6 +73,31 @@ pub struct Job {
     pub(super) plugins: Plugins,
     /// The snapshot to which it moves its transaction first, if that would have held the node up.
     pub(super) advance: Option<Version>,
+    /// Set if the node has not tried the statement itself. The job then tries it within these limits first.
+    pub(super) untried: Option<ShortLimits>,
+}
+
+/// What a statement may need, and still count as short. A short one has no files and no memory of a job, and returns its rows at once.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ShortLimits {
+    steps: u64,
+    makes_jobs: bool,
+    jobs_have_files: bool,
+}
+
+impl ShortLimits {
+    pub fn new(gateway: &GatewayOptions, jobs_have_files: bool) -> Self {
+        Self { steps: gateway.steps_at_once, makes_jobs: gateway.makes_jobs(), jobs_have_files }
+    }
+}
+
+/// How a short statement gets at the store.
+#[derive(Clone, Copy)]
+enum Access<'a> {
+    /// On the thread of the node, which has latched it.
+    Node(&'a Store),
+    /// On another thread, with the function that pauses it.
+    Job(&'a Replica, &'a dyn Fn()),
 }
 
 /// What a job and its node tell each other while the job runs.
@@ -194,6 +220,13 @@ impl Job {
         self.done(Err(error.into()))
     }
 
+    /// For a host that can start no thread. A short query runs all the same, and any other statement fails with this error.
+    #[doc(hidden)]
+    pub fn run_if_short(mut self, replica: &Replica, error: Error) -> Done {
+        let result = self.run_untried(replica, &|| {});
+        self.done(result.unwrap_or_else(|| Err(error.into())))
+    }
+
     /// The client that waits for the statement.
     pub fn client(&self) -> ClientId {
         self.client
@@ -221,6 +254,9 @@ impl Job {
         pause: &dyn Fn(),
         take: Option<TakePart<'_>>,
     ) -> Done {
+        if let Some(result) = self.run_untried(replica, pause) {
+            return self.done(result);
+        }
         let budget = files.map(Spill::memory).unwrap_or_default();
         let needed = if self.statement.statement().is_read_only() { READER_MEMORY } else { WRITER_MEMORY };
         // Even the smallest budget has room for some jobs.
@@ -265,18 +301,27 @@ impl Job {
     }
 
     /// Runs the statement, unless it has to be a job. Then returns `None`, and the statement has done nothing.
-    pub(super) fn run_at_once(
-        &mut self,
-        store: &Store,
-        gateway: &GatewayOptions,
-        jobs_have_files: bool,
-    ) -> Option<Result<Output, Failure>> {
+    pub(super) fn run_at_once(&mut self, store: &Store, limits: ShortLimits) -> Option<Result<Output, Failure>> {
+        self.run_short(Access::Node(store), limits)
+    }
+
+    fn run_untried(&mut self, replica: &Replica, pause: &dyn Fn()) -> Option<Result<Output, Failure>> {
+        let limits = self.untried.take()?;
+        let result = self.run_short(Access::Job(replica, pause), limits);
+        if result.is_none() {
+            probe!("a query was taken for short, and was long");
+            self.variables.inputs().inspect(|inputs| inputs.rewind());
+        }
+        result
+    }
+
+    fn run_short(&mut self, access: Access<'_>, limits: ShortLimits) -> Option<Result<Output, Failure>> {
         if self.advance.is_some() {
             return None;
         }
         // Only a job spills, so that is where the writes of many short statements leave the memory too.
         if self.spills
-            && gateway.makes_jobs()
+            && limits.makes_jobs
             && self.place.txn().should_spill()
             && !self.statement.statement().is_read_only()
         {
@@ -284,15 +329,20 @@ impl Job {
         }
         let mut options = self.variables.options();
         let max_steps = options.settings.steps;
-        let at_once = gateway.steps_at_once.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
-        let meter = self.variables.meter().filter(|_| gateway.makes_jobs());
+        let at_once = limits.steps.min(options.settings.timeout.saturating_mul(STEPS_PER_MILLISECOND));
+        let meter = self.variables.meter().filter(|_| limits.makes_jobs);
         if let Some(meter) = meter {
             meter.limit(at_once);
             options.settings.steps = max_steps.min(at_once);
         }
         let no_files = NoFiles::default();
-        let files = jobs_have_files.then_some(&no_files as &dyn Spill);
-        let mut view = View::new(store, self.place.txn());
+        let files = limits.jobs_have_files.then_some(&no_files as &dyn Spill);
+        let mut view = match access {
+            Access::Node(store) => View::new(store, self.place.txn()),
+            Access::Job(replica, pause) => {
+                View::shared(&replica.0, self.place.txn()).interrupted(pause, &self.cancelled.is_cancelled)
+            }
+        };
         let functions = functions(&self.plugins);
         let environment = environment(&functions, &self.variables, options, files);
         let result = execute(&self.statement, &self.params, &mut view, environment, None);
@@ -302,7 +352,7 @@ impl Job {
         let needs_files = failure.is(SqlState::DISK_FULL) && no_files.were_wanted.get();
         // Only a job passes its rows on as they come.
         let has_many_rows =
-            failure.is(SqlState::OUT_OF_MEMORY) && gateway.makes_jobs() && self.statement.statement().is_read_only();
+            failure.is(SqlState::OUT_OF_MEMORY) && limits.makes_jobs && self.statement.statement().is_read_only();
         if !is_too_long && !needs_files && !has_many_rows {
             return Some(result);
         }

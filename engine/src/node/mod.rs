@@ -44,6 +44,7 @@ mod machine;
 mod notify;
 mod observe;
 mod options;
+mod parallel_reads;
 mod parsed;
 pub(crate) mod past;
 mod peer_space;

@@ -56,6 +56,8 @@ pub struct GatewayOptions {
     /// step, and so are 128 bytes that functions touch. From 2^40 on, no statement is a job, and
     /// `statement_timeout` counts steps.
     pub steps_at_once: u64,
+    /// Whether shorter queries become jobs too while other clients wait. A host with one core gains nothing from that.
+    pub reads_in_parallel: bool,
     /// The settings that a session starts with.
     pub statements: Options,
     /// The highest limits that a session may set. They protect the node, which does nothing else while it runs a
@@ -134,6 +136,7 @@ impl GatewayOptions {
             transaction_memory: 24 << 20,
             cached_statements: 256,
             steps_at_once: STEPS_AT_ONCE.get() as u64,
+            reads_in_parallel: true,
             statements: Options { settings, ..statements },
             most,
         }

@@ -34,6 +34,8 @@ pub(super) struct Session {
     pub transaction: u64,
     /// What its last statement needed.
     pub last_needs: Needs,
+    /// The work of its last query, see [`super::parallel_reads`].
+    pub last_query_work: u64,
     /// The tick at which its newest request came.
     pub active: u64,
     /// How many changes of the members the client was told of.
@@ -135,6 +137,7 @@ impl Session {
             locker,
             transaction: 0,
             last_needs: Needs::default(),
+            last_query_work: 0,
             active: now,
             known_changes: 0,
             was_redirected: false,

@@ -62,6 +62,11 @@ pub trait Runtime: Send + Sync {
         None
     }
 
+    /// Whether a job can run at the same time as the tasks.
+    fn has_several_cores(&self) -> bool {
+        true
+    }
+
     /// Opens a connection to `HOST:PORT`.
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>>;
 }

@@ -83,6 +83,10 @@ impl Runtime for Tokio {
         *MEMORY
     }
 
+    fn has_several_cores(&self) -> bool {
+        std::thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
+    }
+
     fn connect(&self, address: &str) -> Task<'static, io::Result<Socket>> {
         let address = address.to_owned();
         Box::pin(async { TcpStream::connect(&resolve(address).await?[..]).await.map(socket) })

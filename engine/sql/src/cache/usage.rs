@@ -248,6 +248,17 @@ impl Ledger {
         });
     }
 
+    /// The rows that the present run has read. A search from the root of a tree counts as five.
+    pub fn work_of_run(&self) -> u64 {
+        let work = |((_, path), counts): &(Subject, Counts)| {
+            let lookups = if matches!(path, AccessPath::Table | AccessPath::PrimaryKey) { 0 } else { counts.fetched };
+            counts.read + 5 * (counts.scans + lookups)
+        };
+        // Otherwise the run has read nothing, and the entries are those of an earlier statement.
+        let has_read = self.account.is_running.load(Relaxed);
+        if has_read { self.account.entries.read().last_run.iter().map(work).sum() } else { 0 }
+    }
+
     /// The statement runs again.
     pub fn rewind(&self) {
         if self.account.is_running.load(Relaxed) {

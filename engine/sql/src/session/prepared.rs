@@ -1,6 +1,7 @@
 //! Prepared statements, which cache their plans.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::cache::workload::Pattern;
 use crate::error::{Error, Failure, Field, SqlState};
@@ -26,6 +27,8 @@ pub struct Prepared {
     plan: Latch<Option<Planned>>,
     /// The plans for types that clients have declared, the oldest first.
     declared_plans: Latch<Vec<Planned>>,
+    /// See [`Prepared::last_work`]. `u64::MAX` stands for none.
+    last_work: AtomicU64,
 }
 
 /// Some drivers declare the narrowest type that a number fits, so one statement comes with several.
@@ -117,6 +120,7 @@ impl Prepared {
             number: None,
             plan: Latch::default(),
             declared_plans: Latch::default(),
+            last_work: u64::MAX.into(),
         }
     }
 
@@ -134,6 +138,17 @@ impl Prepared {
 
     pub fn statement(&self) -> &Statement {
         &self.statement
+    }
+
+    /// The [work](Inputs::work_of_run) that the host has noted last.
+    #[doc(hidden)]
+    pub fn last_work(&self) -> Option<u64> {
+        Some(self.last_work.load(Relaxed)).filter(|work| *work < u64::MAX)
+    }
+
+    #[doc(hidden)]
+    pub fn note_work(&self, work: u64) {
+        self.last_work.store(work, Relaxed);
     }
 
     /// Returns the cached plan if it is still valid, else makes a new one.

@@ -279,6 +279,12 @@ impl Inputs {
         self.ledger.get_or_init(|| Ledger::new(&self.caches.usage))
     }
 
+    /// About how long the present run has taken, in rows of a scan: what it has read of tables, and its planning and functions.
+    #[doc(hidden)]
+    pub fn work_of_run(&self) -> u64 {
+        self.ledger().work_of_run() + self.meter.steps()
+    }
+
     /// Lets a statement count in the statistics views. `is_in_transaction` is the state after it.
     #[doc(hidden)]
     pub fn end_statement(&self, end: StatementEnd, is_in_transaction: bool) {

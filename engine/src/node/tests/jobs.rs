@@ -72,6 +72,36 @@ fn jobs_answer_as_statements_at_once_do() {
 }
 
 #[test]
+fn a_query_that_has_read_much_goes_to_another_thread_while_others_wait() {
+    let mut clients = clients(1_500);
+    let load = "CREATE TABLE t AS SELECT generate_series(1, 1000) AS k";
+    clients.execute(0, load, 1, false).unwrap();
+    let mut number = 1;
+    let mut is_job = |clients: &mut Clients, sql: &str, count: i64| {
+        number += 1;
+        let request = clients.send(0, statement(sql, number, false));
+        let job = clients.cluster.jobs.pop();
+        let is_job = job.is_some();
+        if let Some((_, job)) = job {
+            let done = job.run(&clients.cluster.node(1).unwrap().replica(), &|| {});
+            clients.cluster.input(1, Input::Done(Box::new(done)));
+        }
+        let Some(ReplyBody::Executed { output: Output::Select { rows, .. }, .. }) = clients.answer(0, request) else {
+            panic!("no answer")
+        };
+        assert_eq!(rows, [[count.into()]]);
+        is_job
+    };
+    let up_to = |most: i64| format!("SELECT count(*) FROM t WHERE k <= {most}");
+    assert!(!is_job(&mut clients, &up_to(1), 1) && !is_job(&mut clients, &up_to(2), 2), "nobody else waits");
+    clients.send(1, statement("SELECT count(*) FROM generate_series(1, 9000)", 1, false));
+    let _of_the_other_client = job(&mut clients);
+    assert!(is_job(&mut clients, &up_to(3), 3), "the last query of the session has read much");
+    assert!(is_job(&mut clients, "SELECT count(*) FROM t, generate_series(1, 9)", 9_000), "a wrong guess");
+    assert!(is_job(&mut clients, "SELECT 1", 1) && !is_job(&mut clients, "SELECT 2", 2));
+}
+
+#[test]
 fn without_steps_at_once_even_a_plain_insert_is_a_job() {
     let mut clients = clients(0);
     clients.execute(0, "CREATE TABLE t (id INTEGER PRIMARY KEY)", 1, false).unwrap();
