@@ -184,22 +184,30 @@ pub fn content(path: &Path) -> Result<Content, Error> {
 /// Locks the directory of the settings, which must hold a node or nothing. Creates it if it is missing.
 pub(crate) fn acquire(settings: &Settings) -> Result<(AnyDisk, Lock), crate::Error> {
     let key = keys::read_if_given(settings.key_file.as_deref())?;
-    Ok(enter(&settings.data, key.as_ref(), settings.sync)?)
+    Ok(enter(&settings.data, key.as_ref(), settings.sync, settings.max_directory_size)?)
 }
 
-fn enter(path: &Path, key: Option<&EncryptionKey>, sync: disk::SyncMode) -> Result<(AnyDisk, Lock), Error> {
+fn enter(
+    path: &Path,
+    key: Option<&EncryptionKey>,
+    sync: disk::SyncMode,
+    max_bytes: Option<usize>,
+) -> Result<(AnyDisk, Lock), Error> {
     // Look before anything is created, so that a wrong path leaves no trace.
     require_node(path)?;
+    let below = OsDisk::create(path).map_err(failed(path))?.with_sync(sync);
     // The key comes before all else: with a wrong one, the files look damaged, and the node would set them aside.
-    let disk = OsDisk::create(path).and_then(|disk| EncryptedDisk::new(disk.with_sync(sync), key));
-    let disk = AnyDisk::new(disk.map_err(failed(path))?);
+    let disk = AnyDisk::new(EncryptedDisk::new(below.clone(), key).map_err(failed(path))?);
     let lock = lock(path, &disk)?;
     // Another process may have changed it until now.
     require_node(path)?;
     if key.is_none() {
         files(path, None)?;
     }
-    Ok((disk, lock))
+    let Some(max_bytes) = max_bytes else { return Ok((disk, lock)) };
+    // Only under the lock do the files keep their sizes. The limit is below the encryption, which adds to them.
+    let limited = disk::LimitedDisk::new(below, max_bytes as u64).and_then(|disk| EncryptedDisk::new(disk, key));
+    Ok((AnyDisk::new(limited.map_err(failed(path))?), lock))
 }
 
 /// Fails if the program lacks the engine of the node in `settings.data`, or if the settings are not for that engine. Changes
@@ -409,7 +417,7 @@ mod tests {
 
     /// Does with a directory what a start does. Returns the node's id, and the lock.
     fn open(path: &Path) -> Result<(NodeId, Lock), Error> {
-        let (disk, lock) = enter(path, None, disk::SyncMode::default())?;
+        let (disk, lock) = enter(path, None, disk::SyncMode::default(), None)?;
         let place = Place { disk, path: path.into() };
         let description = if place.is_in_use()? { place.raise_format()? } else { place.create()? };
         Ok((description.id.get(), lock))

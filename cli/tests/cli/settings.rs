@@ -203,6 +203,23 @@ fn the_shell_shows_notifications_and_has_no_settings_of_a_server() {
 }
 
 #[tokio::test]
+async fn the_files_stay_within_their_limit_and_can_be_emptied() {
+    let place = tempfile::tempdir().unwrap();
+    let server = Server::start(place.path(), "--max-directory-size 16MB").await;
+    server.run("CREATE TABLE notes (note text)").await.unwrap();
+    let insert = "INSERT INTO notes SELECT repeat(md5(g::text), 100) FROM generate_series(1, 100) g";
+    let mut inserts = 0;
+    while server.run(insert).await != Err(SqlState::DISK_FULL) {
+        inserts += 1;
+        assert!(inserts * 320_000 < 16 << 20);
+    }
+    assert!(inserts >= 5, "{inserts}");
+    for statement in ["TRUNCATE notes", "VACUUM FULL", "CHECKPOINT", insert] {
+        server.run(statement).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_limit_on_the_data_holds_for_the_very_next_commit() {
     let place = tempfile::tempdir().unwrap();
     let server = Server::start(place.path(), "").await;

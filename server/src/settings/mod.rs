@@ -201,6 +201,8 @@ settings! {
     analyze_interval: Option<Duration> = Some(Duration::from_secs(10)), Optional(Time(100)), Restart;
     /// Writes that would make the data larger fail with 53100. DELETE, DROP and VACUUM still work.
     max_data_size: Option<usize> = None, Optional(Size(64 << 10, 1 << 50)), Reload;
+    /// The node treats its disk as full when the files in its directory have this size, with all logs and temporary files.
+    max_directory_size: Option<usize> = None, Optional(Size(16 << 20, 1 << 50)), Restart;
     /// The memory for the results of queries, which serve again until their tables change.
     result_cache_size: Option<usize> = None, Optional(Size(64 << 10, 1 << 40)), Reload;
     /// The node builds the indexes that the advisor recommends, until the database has so many of them.

@@ -9,15 +9,6 @@ pub fn yielding(disk: AnyDisk) -> AnyDisk {
     AnyDisk::new(Yielding(disk))
 }
 
-/// Implements methods by calling those of the wrapped value.
-macro_rules! forward {
-    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
-            self.0.$name($($argument),*)
-        })*
-    };
-}
-
 impl Disk for Yielding<AnyDisk> {
     type File = Yielding<AnyFile>;
     type Lock = <AnyDisk as Disk>::Lock;
@@ -26,7 +17,7 @@ impl Disk for Yielding<AnyDisk> {
         self.0.open(path).map(Yielding)
     }
 
-    forward! {
+    engine_base::forward! { 0;
         fn lock(path: &str) -> Result<Self::Lock, Error>;
         fn exists(path: &str) -> Result<bool, Error>;
         fn rename(from: &str, to: &str) -> Result<(), Error>;
@@ -53,7 +44,7 @@ impl File for Yielding<AnyFile> {
         result
     }
 
-    forward! {
+    engine_base::forward! { 0;
         fn read_at(buf: &mut [u8], offset: u64) -> Result<(), Error>;
         fn write_at(data: &[u8], offset: u64) -> Result<(), Error>;
         fn len() -> Result<u64, Error>;

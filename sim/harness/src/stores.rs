@@ -75,6 +75,11 @@ impl Engine {
         self.open_as(disk, Freshness::Kept, false)
     }
 
+    /// Like [`Engine::open`], on files that wrap those of [`Engine::unlock`].
+    pub fn open_on(&self, disk: &SimDisk, files: AnyDisk) -> Result<AnyStorage, storage::Error> {
+        self.storage.open_with(yielding(files), "data", Freshness::Kept, self.layout.of_process(process_on(disk)))
+    }
+
     /// Like [`Engine::open`]. With `defers_writes`, changes wait in memory while the disk is full.
     pub fn open_as(
         &self,

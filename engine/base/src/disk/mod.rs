@@ -9,6 +9,7 @@
 mod any;
 mod deferring;
 mod encrypted;
+mod limited;
 mod memory;
 #[cfg(unix)]
 mod os;
@@ -31,6 +32,7 @@ pub use encrypted::{
     DecryptingReader, EncryptedDisk, EncryptedFile, EncryptingWriter, EncryptionKey, Entropy, KeyError, is_encrypted,
     is_encrypted_stream, rotate_key,
 };
+pub use limited::{LimitedDisk, LimitedFile};
 pub use memory::{MemCounters, MemDisk, MemFile, MemLock};
 #[cfg(unix)]
 pub use os::{OsDisk, OsFile, OsLock, SyncMode};
@@ -44,6 +46,17 @@ pub use reserve::Reserve;
 #[doc(hidden)]
 pub use tail::{Content, TailCheck, cut_torn_tail, places_of_header, recovery_chunk, write_zeros};
 pub use writing::{Extent, Writing};
+
+/// For a disk or a file that wraps another one: implements methods by calling those of a field.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! forward {
+    ($field:tt; $(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
+            self.$field.$name($($argument),*)
+        })*
+    };
+}
 
 /// A handle to a file system. Clones are cheap, and share the file system.
 ///

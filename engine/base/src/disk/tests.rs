@@ -13,6 +13,15 @@ macro_rules! conformance {
         }
 
         #[cfg(unix)]
+        mod limited {
+            $(#[test]
+            fn $rule() {
+                let scratch = tempfile::tempdir().unwrap();
+                super::$rule(&super::LimitedDisk::new(super::OsDisk::new(scratch.path().into()), u64::MAX).unwrap());
+            })*
+        }
+
+        #[cfg(unix)]
         mod os {
             $(#[test]
             fn $rule() {

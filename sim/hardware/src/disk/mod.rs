@@ -247,6 +247,11 @@ impl SimDisk {
         state.account.sectors * state.sector() as u64
     }
 
+    /// The lengths of all files that have a name, as a process sees them.
+    pub fn file_bytes(&self) -> u64 {
+        self.state.borrow().names.files().map(|(_, file)| file.borrow().len() as u64).sum()
+    }
+
     /// Returns the time that operations have taken since the last call, in microseconds.
     pub fn take_busy_us(&self) -> u64 {
         let mut state = self.state.borrow_mut();
