@@ -6,6 +6,8 @@
 #[macro_use]
 pub mod probe;
 #[doc(hidden)]
+pub mod background;
+#[doc(hidden)]
 pub mod workers;
 
 #[macro_use]

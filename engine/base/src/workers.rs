@@ -22,7 +22,7 @@ pub trait Workers<T> {
 pub struct Threads;
 
 /// The deepest statements need up to half of this. Only the used part takes memory.
-const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20 };
+pub(crate) const STACK: usize = if cfg!(debug_assertions) { 256 << 20 } else { 32 << 20 };
 
 static FREE_CORES: LazyLock<AtomicUsize> =
     LazyLock::new(|| AtomicUsize::new(thread::available_parallelism().map_or(1, NonZero::get) - 1));

@@ -1,7 +1,7 @@
 //! Statistics that keep themselves current in an embedded database. They are [`Estimates`], as on a node, so they take no locks,
 //! and no transaction conflicts with them.
 //!
-//! A writer waits while its table is read, so that must be rare. A table is due when half as many rows were written as it had.
+//! To read a whole table is costly, so that must be rare. A table is due when half as many rows were written as it had.
 //! While it grows, that reads three rows for each new one. A table whose rows are rewritten again and again is due less and less
 //! often, down to once in ten rewrites.
 
@@ -76,12 +76,18 @@ impl<S: Storage> Shared<S> {
         }
         let options = Options { settings: Settings::UNLIMITED, ..self.options.statements };
         let variables = Variables::new(options, Settings::UNLIMITED);
-        let output = self.execute(&Prepared::new(Estimates::statement(&due)), &[], &mut txn, &variables)?;
+        let statement = Prepared::new(Estimates::statement(&due));
+        let output = self.with_environment(&variables, |environment| {
+            let mut view = self.view(&mut txn).interrupted(&|| {}, &self.background.closing.has_begun);
+            catch_panic(|| statement.execute(&[], &mut view, environment))
+        })?;
         let estimates: BTreeMap<_, _> = Estimates::writes(&output).collect();
         {
-            let _committing = self.committing.write();
+            let mut committing = self.committing.write();
             self.remove_leftovers()?;
-            self.advance(|store| store.commit(store.applied() + 1, estimates, []))?;
+            let before = self.head.applied();
+            self.advance(|store| store.commit(before + 1, estimates, []))?;
+            committing.note_upkeep(before, before + 1);
         }
         self.publish_all()
     }

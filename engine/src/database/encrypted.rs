@@ -37,6 +37,7 @@ impl Database<AnyStorage<EncryptedDisk<OsDisk>>> {
     ) -> Result<Self, Failure> {
         let disk = OsDisk::create(path.as_ref()).and_then(|disk| EncryptedDisk::new(disk, Some(key)));
         Self::on_any(AnyStorage::open(disk.map_err(storage::Error::from)?, DATA, new)?, options)
+            .map(Self::with_upkeep_thread)
     }
 }
 

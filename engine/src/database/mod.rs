@@ -20,6 +20,7 @@
 //! the storage can be shared between threads; [`Memory`] and [`BitCask`] on files can.
 
 mod analysis;
+mod background;
 mod checks;
 mod encrypted;
 mod instances;
@@ -38,7 +39,6 @@ mod vacuum;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use crate::disk::{self, Disk, ErrorKind, OsDisk};
 use crate::mvcc::{Store, Time, Version};
@@ -49,6 +49,7 @@ use crate::sql::{self, Failure, Options};
 use crate::storage::{self, AnyStorage, BitCask, BitCaskOptions, Engine, Memory, Storage};
 
 pub use crate::sql::Prepared;
+use background::Owner;
 pub use keys::Keys;
 pub use session::Session;
 use shared::{CreateTemporary, Shared};
@@ -78,18 +79,19 @@ impl Default for DatabaseOptions {
 }
 
 /// A handle to a database. Clones share the database.
-pub struct Database<S: Storage = AnyStorage>(Arc<Shared<S>>);
+pub struct Database<S: Storage = AnyStorage>(Arc<Shared<S>>, Arc<Owner>);
 
 impl Database<Memory> {
     /// An empty database, which is dropped with its last handle or session.
     pub fn in_memory() -> Self {
-        Self::on(Memory::new(), DatabaseOptions::default()).unwrap_or_else(|error| unreachable!("it is empty: {error}"))
+        let database = Self::on(Memory::new(), DatabaseOptions::default());
+        database.unwrap_or_else(|error| unreachable!("it is empty: {error}")).with_upkeep_thread()
     }
 }
 
 impl Database {
     /// Like [`Database::in_memory`], with the type of a database on an [`AnyDisk`](disk::AnyDisk). A program that has both then
-    /// compiles the database once.
+    /// compiles the database once. It has no [thread for its upkeep](Database::with_upkeep_thread), so each run does the same.
     pub fn transient() -> Self {
         Self::on(AnyStorage::in_memory(), DatabaseOptions::default())
             .unwrap_or_else(|error| unreachable!("it is empty: {error}"))
@@ -105,7 +107,7 @@ impl Database<BitCask<OsDisk>> {
 
     /// Like [`Database::open`], with options.
     pub fn open_with(path: impl AsRef<Path>, options: DatabaseOptions) -> Result<Self, Failure> {
-        Self::on_disk(encrypted::plain_directory(path.as_ref())?, options)
+        Self::on_disk(encrypted::plain_directory(path.as_ref())?, options).map(Self::with_upkeep_thread)
     }
 }
 
@@ -157,7 +159,8 @@ impl Database<AnyStorage<OsDisk>> {
         plugins: Plugins,
     ) -> Result<Self, Failure> {
         let disk = encrypted::plain_directory(path.as_ref())?;
-        Self::on_any_with_plugins(AnyStorage::open_with(disk, DATA, new, plugins.engines())?, options, plugins)
+        let store = AnyStorage::open_with(disk, DATA, new, plugins.engines())?;
+        Self::on_any_with_plugins(store, options, plugins).map(Self::with_upkeep_thread)
     }
 }
 
@@ -194,7 +197,7 @@ impl<D: Disk> Database<AnyStorage<D>> {
 
 impl<S: Storage> Clone for Database<S> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self(Arc::clone(&self.0), Arc::clone(&self.1))
     }
 }
 
@@ -211,13 +214,14 @@ impl<S: Storage> Database<S> {
         temporary: Option<CreateTemporary<S>>,
         plugins: Plugins,
     ) -> Result<Self, Failure> {
-        Ok(Self(Arc::new(Shared::new(Store::new(storage)?, options, temporary, plugins)?)))
+        let shared = Shared::new(Store::new(storage)?, options, temporary, plugins)?;
+        let owner = Owner(Arc::clone(&shared.background.closing));
+        Ok(Self(Arc::new(shared), Arc::new(owner)))
     }
 
     /// Begins a session, which has its own settings and at most one open transaction.
     pub fn session(&self) -> Session<S> {
-        let number = self.0.sessions.fetch_add(1, Ordering::Relaxed) + 1;
-        Session::new(Arc::clone(&self.0), number)
+        Session::new(Arc::clone(&self.0), Some(Arc::clone(&self.1)))
     }
 
     /// Adds a function that SQL can call. It must be pure: equal arguments give equal results.

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use super::background::Owner;
 use super::checks::check_locks_left;
 use super::locks::Patience;
 use super::notify::has_effects;
@@ -44,10 +45,13 @@ pub struct Session<S: Storage = crate::storage::AnyStorage> {
     spill: Option<SpillGuard<S>>,
     /// Whether the present statement has committed, and so owes the [upkeep](super::upkeep).
     has_committed: bool,
+    /// `None` for a session of the database itself.
+    _owner: Option<Arc<Owner>>,
 }
 
 impl<S: Storage> Session<S> {
-    pub(super) fn new(shared: Arc<Shared<S>>, number: u64) -> Self {
+    pub(super) fn new(shared: Arc<Shared<S>>, owner: Option<Arc<Owner>>) -> Self {
+        let number = shared.sessions.fetch_add(1, Ordering::Relaxed) + 1;
         let variables = Variables::new(shared.options.statements, Settings::UNLIMITED);
         let seed = [shared.snapshots.latest(), shared.now().unwrap_or(0), number];
         let mut inputs = Inputs::new(seed, Arc::clone(&shared.blocks));
@@ -64,9 +68,9 @@ impl<S: Storage> Session<S> {
             state: SessionState::new(variables.with_inputs(Arc::clone(&inputs))),
             inputs,
             locker: Locker::new(number),
-
             spill: None,
             has_committed: false,
+            _owner: owner,
         }
     }
 
@@ -256,6 +260,7 @@ impl<S: Storage> Session<S> {
                 Ok(Some(output)) => return Ok(output),
                 // The work of all steps counts for `statement_timeout`.
                 Ok(None) if takes_steps => {
+                    self.shared.background.closing.check()?;
                     self.inputs.rewind_effects();
                     continue;
                 }
@@ -362,7 +367,7 @@ impl<S: Storage> Session<S> {
                 if shared.locks.is_used() && variables.locking() != Locking::Off {
                     return Ok(None);
                 }
-                if shared.head.applied() != at {
+                if !committing.is_unchanged(at, shared.head.applied()) {
                     self.inputs.rewind();
                     continue;
                 }

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::DatabaseOptions;
+use super::background::Background;
 use super::locks::Locks;
 use super::notify::Listeners;
 use super::snapshots::{Hold, Snapshots};
@@ -59,6 +60,7 @@ pub(super) struct Shared<S: Storage> {
     pub learned: Arc<crate::sql::Learned>,
     pub listeners: Listeners,
     pub upkeep: Upkeep,
+    pub background: Background,
     pub caches: Arc<QueryCaches>,
     /// Held by the thread that builds them.
     pub automatic_indexes: Latch<AutomaticIndexes>,
@@ -116,6 +118,23 @@ pub(super) struct Committing {
     /// Up to this many, the store need not be asked for its size.
     not_before: u64,
     allowance: Allowance,
+    /// All positions after the first one, up to the second one, were taken by upkeep.
+    upkeep: (Version, Version),
+}
+
+impl Committing {
+    /// Whether a statement that has read at one position would read the same at the other. If upkeep counted as a change, the statistics of
+    /// one bulk load would make the next one run twice.
+    pub fn is_unchanged(&self, at: Version, applied: Version) -> bool {
+        let (after, last) = self.upkeep;
+        at == applied || after <= at && last == applied
+    }
+
+    /// Notes that the positions after `before` were taken by upkeep.
+    pub fn note_upkeep(&mut self, before: Version, applied: Version) {
+        let (after, last) = self.upkeep;
+        self.upkeep = (if last == before { after } else { before }, applied);
+    }
 }
 
 /// Discards the spilled writes of a transaction when it is dropped.
@@ -152,6 +171,7 @@ impl<S: Storage> Shared<S> {
         let has_functions = functions.plugins().next().is_some();
         Ok(Self {
             upkeep: Upkeep::new(&mut store, &options),
+            background: Background::default(),
             head: Head::of(&store),
             store: Box::new(Latch::new(store)),
             has_functions: has_functions.into(),
@@ -375,7 +395,7 @@ impl<S: Storage> Shared<S> {
     }
 
     fn commit_small(&self, committing: &mut Committing, txn: Txn) -> Result<Version> {
-        if txn.snapshot() == self.head.applied() {
+        if committing.is_unchanged(txn.snapshot(), self.head.applied()) {
             // Nothing has happened since, so nothing can conflict.
             return self.apply(committing, txn.into_writes());
         }

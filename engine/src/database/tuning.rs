@@ -1,6 +1,9 @@
 //! What a program can turn on to make its queries faster: the cache of results, and the indexes that the advisor recommends.
 
-use super::Database;
+use std::sync::Arc;
+
+use super::shared::Shared;
+use super::{Database, Session};
 use crate::mvcc::{Isolation, Txn};
 use crate::sql::{AutomaticIndexes, Failure, IndexTask, catch_panic};
 use crate::storage::Storage;
@@ -12,12 +15,19 @@ impl<S: Storage> Database<S> {
     }
 
     /// Builds the indexes that recent queries would gain from, until the database has `limit` of them. Returns the statements that
-    /// have succeeded. Other sessions go on meanwhile, so a program can call this from a thread in the background.
+    /// have succeeded. Other sessions go on meanwhile. See also [`Database::build_indexes_automatically`].
     pub fn build_advised_indexes(&self, limit: usize) -> Result<Vec<String>, Failure> {
-        let (mut session, mut done) = (self.session(), Vec::new());
+        self.0.build_advised_indexes(limit)
+    }
+}
+
+impl<S: Storage> Shared<S> {
+    pub fn build_advised_indexes(self: &Arc<Self>, limit: usize) -> Result<Vec<String>, Failure> {
+        let (mut session, mut done) = (Session::new(Arc::clone(self), None), Vec::new());
         session.inputs.build_automatically(limit);
-        let mut indexes = self.0.automatic_indexes.write();
+        let mut indexes = self.automatic_indexes.write();
         while let Some(task) = self.next_task(&mut indexes, limit)? {
+            self.background.closing.check()?;
             match session.execute(&task.sql) {
                 Ok(_) => {
                     done.push(task.sql.clone());
@@ -36,9 +46,9 @@ impl<S: Storage> Database<S> {
     }
 
     fn next_task(&self, indexes: &mut AutomaticIndexes, limit: usize) -> Result<Option<IndexTask>, Failure> {
-        let hold = self.0.snapshots.hold();
-        let mut txn = Txn::new(self.0.snapshots.begin(&hold, None)?, Isolation::default(), true);
+        let hold = self.snapshots.hold();
+        let mut txn = Txn::new(self.snapshots.begin(&hold, None)?, Isolation::default(), true);
         let _release = super::snapshots::Release(&hold);
-        catch_panic(|| indexes.next(&self.0.caches, limit, &self.0.view(&mut txn)))
+        catch_panic(|| indexes.next(&self.caches, limit, &self.view(&mut txn)))
     }
 }

@@ -1,7 +1,7 @@
 //! What an embedded database does by itself: it renews [statistics](super::analysis), collects garbage, and writes checkpoints.
 //!
-//! The engine has no threads. So a thread that has committed does what is due, after it has given up its locks and its snapshot.
-//! Others go on meanwhile, and a thread that only reads never does any of it.
+//! A thread that has committed looks whether any of that is due, and asks the [background](super::background) for it. In a database
+//! without such a thread, it does the work itself, after it has given up its locks and its snapshot. Others go on meanwhile.
 //!
 //! Commits already collect garbage in proportion to their writes, see [`Shared::commit`]. That misses the rows of dropped tables,
 //! and what earlier processes have written. For those, the watermark gets a *goal*, and moves when the history allows it.
@@ -13,6 +13,7 @@ use super::analysis::Changes;
 use super::shared::{COLLECT_AFTER, Shared};
 use super::{Database, DatabaseOptions};
 use crate::mvcc::{Store, Version};
+use crate::sql::executor::Clock;
 use crate::sql::{Error, Failure, SqlState};
 use crate::storage::Storage;
 use engine_base::latch::Latch;
@@ -78,23 +79,36 @@ impl<S: Storage> Database<S> {
 }
 
 impl<S: Storage> Shared<S> {
-    /// Does what is due after a commit. That has succeeded, so a failure is only logged. A store that has failed says so again
+    /// Sees to what is due after a commit. That has succeeded, so a failure is only logged. A store that has failed says so again
     /// at its next use.
     pub fn keep_up(&self) {
-        if let Err(failure) = self.do_round_if_due().and_then(|()| self.checkpoint_if_due()) {
+        let is_due = self.is_round_due() || self.due_checkpoint().is_some();
+        if is_due
+            && !self.background.ask_for_round()
+            && let Err(failure) = self.do_what_is_due()
+        {
             tracing::warn!(%failure, "the upkeep of the database is left for a later commit");
         }
+    }
+
+    pub fn do_what_is_due(&self) -> Result<(), Failure> {
+        self.do_round_if_due()?;
+        self.checkpoint_if_due()
+    }
+
+    fn is_round_due(&self) -> bool {
+        self.upkeep.written.load(Relaxed) > self.upkeep.least_rows.load(Relaxed).min(LEAST_ROWS)
     }
 
     fn do_round_if_due(&self) -> Result<(), Failure> {
         let Upkeep { written, least_rows, goal, .. } = &self.upkeep;
         let least_rows = least_rows.load(Relaxed);
-        if written.load(Relaxed) <= least_rows.min(LEAST_ROWS) {
+        if !self.is_round_due() {
             return Ok(());
         }
         written.store(0, Relaxed);
         let writes = {
-            let _committing = self.committing.write();
+            let mut committing = self.committing.write();
             let writes = self.store.write().take_writes();
             let position = self.head.applied();
             let mut goal = goal.write();
@@ -104,6 +118,7 @@ impl<S: Storage> Shared<S> {
             if goal.is_some_and(|goal| goal <= position.saturating_sub(self.options.history)) {
                 self.remove_leftovers()?;
                 self.collect(position)?;
+                committing.note_upkeep(position, self.head.applied());
                 // An open transaction can hold the watermark back.
                 goal.take_if(|goal| *goal <= self.store.read().watermark());
             }
@@ -113,14 +128,19 @@ impl<S: Storage> Shared<S> {
         if least_rows == NEVER { Ok(()) } else { self.renew_statistics(writes, least_rows) }
     }
 
+    /// If a checkpoint is due: the clock, and the time of the last one.
+    fn due_checkpoint(&self) -> Option<(Clock, u64)> {
+        let interval = self.upkeep.checkpoint_interval_ms.load(Relaxed);
+        let clock = self.options.clock.filter(|_| interval != NEVER)?;
+        let last = self.upkeep.last_checkpoint_ms.load(Relaxed);
+        (milliseconds(clock()) >= last.saturating_add(interval)).then_some((clock, last))
+    }
+
     fn checkpoint_if_due(&self) -> Result<(), Failure> {
-        let Upkeep { checkpoint_interval_ms, last_checkpoint_ms, .. } = &self.upkeep;
-        let interval = checkpoint_interval_ms.load(Relaxed);
-        let Some(clock) = self.options.clock.filter(|_| interval != NEVER) else { return Ok(()) };
-        let last = last_checkpoint_ms.load(Relaxed);
-        let is_due = milliseconds(clock()) >= last.saturating_add(interval);
+        let Some((clock, last)) = self.due_checkpoint() else { return Ok(()) };
+        let last_checkpoint_ms = &self.upkeep.last_checkpoint_ms;
         // For other threads, none is due while this one runs.
-        if !is_due || last_checkpoint_ms.compare_exchange(last, NEVER, Relaxed, Relaxed).is_err() {
+        if last_checkpoint_ms.compare_exchange(last, NEVER, Relaxed, Relaxed).is_err() {
             return Ok(());
         }
         let result = self.checkpoint();

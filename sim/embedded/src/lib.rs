@@ -85,6 +85,12 @@ pub struct Options {
     /// Without a value, the database has no clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     checkpoint_interval_ms: Option<u32>,
+    /// Whether a thread of its own does the upkeep, and builds up to two advised indexes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_upkeep_thread: bool,
+    /// Whether the files have a limit. An aimed fault then lowers that, in place of filling the disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    limits_files: bool,
     /// The run ends early after this much work, counted in stops at latches. Some knobs make each operation a hundred times slower.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     budget: Option<u64>,
@@ -215,6 +221,7 @@ pub(crate) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
     let analyze_rows = chance(upkeep, 400_000).then(|| 2 + scaled(upkeep, 30) as u8);
     let checkpoint_interval_ms =
         (!changes_schema && chance(upkeep, 500_000)).then(|| 20 + scaled(upkeep, 2_000) as u32);
+    let (has_upkeep_thread, limits_files) = (chance(upkeep, 500_000), chance(upkeep, 300_000));
     let has_knob =
         |name: &str| !["node.", "postgres.", "raft.", "snapshot."].iter().any(|layer| name.starts_with(layer));
     let options = |drive: &Drive| Options {
@@ -229,6 +236,8 @@ pub(crate) fn draw(source: &Source, overrides: &Overrides) -> Scenario {
         changes_schema,
         analyze_rows,
         checkpoint_interval_ms,
+        has_upkeep_thread,
+        limits_files,
         budget: overrides.ops.is_none().then_some(DRAWN_BUDGET),
     };
     let per_life = 12 + below(random, if changes_schema { 90 } else { 30 }) as usize;

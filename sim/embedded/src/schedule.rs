@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use engine::disk::{AnyDisk, LimitedDisk};
 use serde::{Deserialize, Serialize};
 use sim_core::machine::Machine;
 
@@ -41,6 +42,10 @@ enum Aim {
 #[derive(Default)]
 pub(super) struct Schedule {
     disk: RefCell<Option<SimDisk>>,
+    /// The files of this life, if they have a limit.
+    pub limited: RefCell<Option<LimitedDisk<AnyDisk>>>,
+    /// The limit that a fault has set.
+    pub limit: Cell<Option<u64>>,
     aim: Cell<Aim>,
     is_delayed: Cell<bool>,
     /// How many threads are building an index or validating a constraint online.
@@ -52,6 +57,8 @@ pub(super) struct Schedule {
 impl Schedule {
     pub fn begin_life(&self, disk: &SimDisk) {
         self.disk.replace(Some(disk.clone()));
+        self.limited.take();
+        self.limit.take();
         self.aim.take();
         self.was_full.take();
     }
@@ -79,8 +86,18 @@ impl Schedule {
 
     pub fn end_operation(&self) {
         if let Aim::DiskIsFull = self.aim.get() {
-            self.disk().set_capacity(None);
+            self.limit_space(false);
             self.aim.take();
+        }
+    }
+
+    /// Leaves no space for the files to grow, or all that there is.
+    fn limit_space(&self, is_full: bool) {
+        if let Some(limited) = &*self.limited.borrow() {
+            self.limit.set(is_full.then(|| limited.used()));
+            limited.set_limit(self.limit.get().unwrap_or(u64::MAX));
+        } else {
+            self.disk().set_capacity(is_full.then(|| self.disk().used()));
         }
     }
 
@@ -105,7 +122,7 @@ impl Schedule {
                 Aim::None
             }
             AimedFault::FullDisk if !machine.is_short_of_space() => {
-                disk.set_capacity(Some(disk.used()));
+                self.limit_space(true);
                 self.was_full.set(true);
                 machine.count_fault("disk full");
                 machine.record_fault("disk full", "the disk is full for a moment".into());

@@ -29,7 +29,7 @@ fn ratio(sizes: [usize; 2], cost: impl FnMut(usize) -> u64) -> u64 {
 fn skip_locked_passes_the_locked_rows_in_any_order() {
     for (order, next) in [("id", 1), ("id DESC", -1)] {
         let times = ratio([50, 400], |held| {
-            let database = Database::in_memory();
+            let database = without_upkeep_thread();
             let (mut holder, mut worker) = (database.session(), database.session());
             holder
                 .execute("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs SELECT generate_series(-500, 500)")
@@ -53,7 +53,7 @@ fn a_loop_fills_an_array_in_linear_time() {
         "a := a || cardinality(a) + 1",
     ];
     for (datatype, step) in ["int", "bigint", "numeric(9)"].into_iter().flat_map(|it| steps.map(|step| (it, step))) {
-        let mut session = Database::in_memory().session();
+        let mut session = without_upkeep_thread().session();
         let body =
             format!("DECLARE a {datatype}[]; BEGIN FOR i IN 1..n LOOP {step}; END LOOP; RETURN cardinality(a); END");
         session.execute(&format!("CREATE FUNCTION fill(n int) RETURNS int LANGUAGE plpgsql AS '{body}'")).unwrap();
@@ -64,7 +64,7 @@ fn a_loop_fills_an_array_in_linear_time() {
 
 #[test]
 fn a_change_of_an_array_leaves_its_copies_alone() {
-    let mut session = Database::in_memory().session();
+    let mut session = without_upkeep_thread().session();
     let body = "DECLARE a varchar(2)[] := ARRAY['a']; b text[] := a; c a%TYPE;
         BEGIN
             a := a || 'b'::text; c := a; a[4] := 'd'; a[1] := NULL; c := c || c; c := ARRAY['y', 'z']::varchar[] || c; c := 'x'::varchar || c;
@@ -78,7 +78,7 @@ fn a_change_of_an_array_leaves_its_copies_alone() {
 #[test]
 fn a_schema_drops_its_routines_and_sequences_in_linear_time() {
     let times = ratio([10, 80], |count| {
-        let mut session = Database::in_memory().session();
+        let mut session = without_upkeep_thread().session();
         session.execute("CREATE SCHEMA s; CREATE FUNCTION s.one() RETURNS int RETURN 1").unwrap();
         for number in 0..count {
             session.execute(&format!("CREATE FUNCTION s.f{number}() RETURNS int RETURN s.one()")).unwrap();
@@ -94,14 +94,14 @@ fn a_correlated_subquery_hashes_any_input_that_stays_the_same() {
     let times = ratio([100, 800], |rows| {
         let series = format!("generate_series(1, {rows})");
         let sql = format!("SELECT count(*) FROM {series} t WHERE NOT EXISTS (SELECT FROM {series} u WHERE u = t + 1)");
-        cost(&mut Database::in_memory().session(), &sql, 1)
+        cost(&mut without_upkeep_thread().session(), &sql, 1)
     });
     assert!(times < 12, "{times} times the work for 8 times the rows");
 }
 
 #[test]
 fn a_maximum_keeps_only_its_present_text() {
-    let mut session = Database::in_memory().session();
+    let mut session = without_upkeep_thread().session();
     session.execute("SET work_mem = '1MB'").unwrap();
     let rising = "SELECT length(max(g::text || repeat('x', 9000 - g % 2 * 8000))) FROM generate_series(100, 999) g";
     assert_eq!(value(&mut session, rising), "1003");
@@ -110,7 +110,7 @@ fn a_maximum_keeps_only_its_present_text() {
 #[test]
 fn planning_for_a_member_reads_no_other_roles() {
     let times = ratio([0, 200], |others| {
-        let mut session = Database::in_memory().session();
+        let mut session = without_upkeep_thread().session();
         let setup = "CREATE TABLE notes (id int); CREATE VIEW shown AS TABLE notes; CREATE ROLE staff; CREATE ROLE ann;
             ALTER TABLE notes OWNER TO staff; ALTER VIEW shown OWNER TO staff; GRANT staff TO ann";
         session.execute(setup).unwrap();
@@ -126,7 +126,7 @@ fn planning_for_a_member_reads_no_other_roles() {
 fn a_poll_jumps_over_the_finished_jobs() {
     for order in ["id", "id DESC"] {
         let times = ratio([300, 6000], |count| {
-            let mut session = Database::in_memory().session();
+            let mut session = without_upkeep_thread().session();
             session.execute("CREATE TABLE jobs (id int PRIMARY KEY)").unwrap();
             session.execute(&format!("INSERT INTO jobs SELECT generate_series(1, {count})")).unwrap();
             session.execute("DELETE FROM jobs").unwrap();

@@ -86,7 +86,7 @@ fn follows_its_table<S: Storage>(database: &Database<S>) {
 
 #[test]
 fn lookups_see_their_snapshots_and_their_own_writes() {
-    follows_its_table(&Database::in_memory());
+    follows_its_table(&without_upkeep_thread());
     let database = open(&MemDisk::new());
     follows_its_table(&database);
     assert!(database.0.store.read().storage().survey().unwrap().hash.is_some());

@@ -52,7 +52,7 @@ const AFTER: &str = "1278";
 #[test]
 fn statements_give_the_same_as_in_memory() {
     let database = open(&MemDisk::new()).unwrap();
-    let (mut large, mut small) = (database.session(), Database::in_memory().session());
+    let (mut large, mut small) = (database.session(), without_upkeep_thread().session());
     for sql in [
         TABLE,
         "UPDATE t SET id = 13 - id, n = 13 - n RETURNING id, (SELECT sum(id * n) FROM t AS u WHERE u.id <= t.id)",

@@ -25,6 +25,11 @@ mod vacuum;
 
 use super::*;
 
+/// Each run then makes the same plans, and does all work in the thread that is measured.
+fn without_upkeep_thread() -> Database<Memory> {
+    Database::on(Memory::new(), DatabaseOptions::default()).unwrap()
+}
+
 const fn is_shared<T: Clone + Send + Sync>() {}
 const fn is_sent<T: Send>() {}
 

@@ -75,7 +75,7 @@ fn agrees_with_one_thread<S: Storage>(database: &Database<S>) {
 
 #[test]
 fn threads_change_no_answer() {
-    let database = Database::in_memory();
+    let database = without_upkeep_thread();
     database.allow_threads();
     agrees_with_one_thread(&database);
 }
@@ -93,7 +93,7 @@ fn each_store_divides_its_tables() {
 
 #[test]
 fn the_lookups_behind_a_small_table_are_divided() {
-    let database = Database::in_memory();
+    let database = without_upkeep_thread();
     database.allow_threads();
     let (mut parallel, mut plain) = (filled(&database), database.session());
     let methods = "SET dialect = postgresql; SET enable_hashjoin = off; SET enable_mergejoin = off";
@@ -123,7 +123,7 @@ fn the_lookups_behind_a_small_table_are_divided() {
 /// The second scan of an OR skips the rows for which the attempt of the first operand is true, or fails for its values.
 #[test]
 fn an_or_loses_no_row_if_workers_cannot_evaluate_an_operand() {
-    let database = Database::in_memory();
+    let database = without_upkeep_thread();
     database.allow_threads();
     let mut session = filled(&database);
     session.execute("CREATE INDEX ON sales (late); SET enable_seqscan = off").unwrap();
@@ -137,7 +137,7 @@ fn an_or_loses_no_row_if_workers_cannot_evaluate_an_operand() {
 
 #[test]
 fn own_writes_and_validated_reads_stay_on_one_thread() {
-    let database = Database::in_memory();
+    let database = without_upkeep_thread();
     database.allow_threads();
     let mut session = filled(&database);
     for (begin, is_parallel) in [
@@ -155,7 +155,7 @@ fn own_writes_and_validated_reads_stay_on_one_thread() {
 
 #[test]
 fn a_filter_fails_for_no_row_behind_a_limit() {
-    let mut session = filled(&Database::in_memory());
+    let mut session = filled(&without_upkeep_thread());
     let sql = "SELECT id FROM sales WHERE 0 / (id - 100) = 0 LIMIT";
     session.execute(&format!("{sql} 99")).unwrap();
     assert!(session.execute(&format!("{sql} 100")).unwrap_err().is(SqlState::DIVISION_BY_ZERO));
@@ -163,7 +163,7 @@ fn a_filter_fails_for_no_row_behind_a_limit() {
 
 #[test]
 fn a_filter_sees_its_own_effects_on_earlier_rows() {
-    let mut session = filled(&Database::in_memory());
+    let mut session = filled(&without_upkeep_thread());
     let chain = "SET x.y = 0; SELECT count(*) FROM sales
         WHERE current_setting('x.y')::int = id - 1 AND set_config('x.y', id::text, false) <> ''";
     assert_eq!(ask(&mut session, chain).0, ask(&mut session, "SELECT count(*) FROM sales WHERE id < 300").0);
@@ -172,7 +172,7 @@ fn a_filter_sees_its_own_effects_on_earlier_rows() {
 /// Row 11 passes both operands, until the query changes the setting.
 #[test]
 fn an_or_returns_a_row_once_if_the_query_changes_a_setting() {
-    let mut session = filled(&Database::in_memory());
+    let mut session = filled(&without_upkeep_thread());
     session.execute("CREATE INDEX ON sales (late); SET x.y = 11").unwrap();
     let sql = "SELECT id, set_config('x.y', '0', false) FROM sales WHERE";
     let found = ask(&mut session, &format!("{sql} id = current_setting('x.y')::int OR late = 11")).0.unwrap();

@@ -5,6 +5,7 @@
 //! begins another operation, but those that are under way must still keep their promises.
 
 mod actions;
+mod limit;
 mod upkeep;
 
 use std::cell::{Cell, RefCell};
@@ -67,6 +68,8 @@ struct Run {
     /// How many threads were started, and how many of them have not ended.
     started: Cell<u64>,
     running: Cell<u64>,
+    /// How many of the running ones are for upkeep.
+    keeping_up: Cell<u64>,
     thread_ended: Signal,
     /// How many transactions that write have begun, and how many have ended.
     writers_begun: Cell<u64>,
@@ -92,6 +95,7 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
         database: RefCell::default(),
         started: Cell::new(0),
         running: Cell::new(0),
+        keeping_up: Cell::new(0),
         thread_ended: Signal::default(),
         writers_begun: Cell::new(0),
         writers_ended: Cell::new(0),
@@ -119,13 +123,14 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
             run.spawn(move |run| run.work(thread));
         }
         run.join().await?;
+        run.check_count_at_rest()?;
         run.machine.end_life(&faults, || drop((database, run.database.take())));
     }
     Ok(())
 }
 
 impl Run {
-    fn spawn(self: &Rc<Self>, work: impl FnOnce(&Self) + 'static) {
+    fn spawn(self: &Rc<Self>, work: impl FnOnce(&Rc<Self>) + 'static) {
         self.started.update(|started| started + 1);
         self.running.update(|running| running + 1);
         let (run, mut dice) = (Rc::clone(self), Dice::of([self.seed, self.started.get(), 0, 0]));
@@ -159,12 +164,15 @@ impl Run {
     }
 
     /// Opens the database, and checks what it has recovered.
-    fn start(&self, engine: &Engine, disk: &SimDisk) {
+    fn start(self: &Rc<Self>, engine: &Engine, disk: &SimDisk) {
         let mut options = DatabaseOptions { history: self.options.history.into(), ..DatabaseOptions::default() };
         options.statements.settings.memory = self.options.memory as usize;
         options.clock = self.clock();
         let open = || -> Result<Database, Failure> {
-            let database = Database::on_any(engine.open(disk)?, options)?;
+            let database = Database::on_any(self.open_store(engine, disk)?, options)?;
+            if self.options.has_upkeep_thread {
+                self.keep_up_apart(&database)?;
+            }
             database.renew_statistics(self.options.analyze_rows.map(u64::from));
             database.checkpoint_every(self.checkpoint_interval())?;
             database.cache_results(self.options.result_cache_bytes.unwrap_or(0) as usize);
@@ -201,6 +209,7 @@ impl Run {
             let request = || What::Request { client: thread.into(), text: format!("begins T{id}: {action}") };
             self.machine.record_as(&format!("thread {thread} begins T{id}: {action}"), request);
             let (ending, how) = self.perform(&database, &mut session, &mut held, id, action);
+            self.check_limit();
             self.schedule.end_operation();
             self.machine.operation_of(thread.into(), ending, &format!("T{id} {how}"));
             if ending == Ending::Committed {

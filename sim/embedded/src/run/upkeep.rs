@@ -1,17 +1,45 @@
 //! Checks what the database does by itself after a commit.
 
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::database::Session;
 use engine::sql::Failure;
 use engine::sql::executor::Clock;
-use sim_core::tasks;
+use engine_base::background::Occasion;
+use send_wrapper::SendWrapper;
+use sim_core::{tasks, threads};
 
 use super::{Database, Run, Store};
 use crate::audit;
 use crate::ledger::broken;
 
 impl Run {
+    /// Starts a thread whenever the database asks for its upkeep. Each fourth one also builds advised indexes.
+    pub(super) fn keep_up_apart(self: &Rc<Self>, database: &Database) -> Result<(), Failure> {
+        let run = SendWrapper::new(Rc::downgrade(self));
+        database.keep_up_apart(|work| {
+            Box::new(move || {
+                let (run, work) = (run.upgrade().expect("a run outlives its threads"), Arc::clone(&work));
+                let is_time = run.started.get() % 4 == 0;
+                run.keeping_up.update(|threads| threads + 1);
+                run.spawn(move |run| {
+                    work(Occasion::Asked);
+                    if is_time {
+                        // A new index can conflict with a transaction.
+                        run.writers_begun.update(|begun| begun + 1);
+                        work(Occasion::Time);
+                        run.writers_ended.update(|ended| ended + 1);
+                    }
+                    run.keeping_up.update(|threads| threads - 1);
+                });
+                true
+            })
+        });
+        Ok(database.build_indexes_automatically(2)?)
+    }
+
     pub(super) fn clock(&self) -> Option<Clock> {
         let clock: Clock = || Duration::from_nanos(tasks::now_ns());
         self.options.checkpoint_interval_ms.map(|_| clock)
@@ -34,11 +62,19 @@ impl Run {
         id: u64,
     ) -> Result<(), Failure> {
         // Another thread could take the work over, and finish it later.
-        let is_alone = self.running.get() == 1;
+        let is_alone = self.running.get() - self.keeping_up.get() == 1;
+        // Not with `finish_upkeep`, because the threads for the upkeep must need no call.
+        let await_upkeep = || {
+            while is_alone && self.keeping_up.get() > 0 {
+                threads::switch();
+            }
+        };
+        await_upkeep();
         let rows = u64::from(self.options.analyze_rows.unwrap_or(0)) + 1;
         let old_logs = self.logs();
         database.checkpoint_every(self.checkpoint_interval().map(|_| Duration::ZERO))?;
         let loaded = session.execute(&format!("CREATE TABLE loaded_{id} AS SELECT * FROM generate_series(1, {rows})"));
+        await_upkeep();
         database.checkpoint_every(self.checkpoint_interval())?;
         loaded?;
         let has_fault = self.machine.has_failed() || self.machine.is_short_of_space() || self.schedule.was_full.get();
