@@ -31,6 +31,7 @@ pub struct LimitedFile<F> {
 struct Total {
     bytes: AtomicU64,
     limit: AtomicU64,
+    refusals: AtomicU64,
 }
 
 /// The part of one file in the total. Its name and its handles share it.
@@ -71,8 +72,11 @@ impl Drop for Length {
 impl<D: Disk> LimitedDisk<D> {
     /// Measures the files of a disk. They may exceed the limit already, and then none can grow.
     pub fn new(disk: D, limit: u64) -> Result<Self, Error> {
-        let limited =
-            Self { disk, total: Arc::new(Total { bytes: 0.into(), limit: limit.into() }), by_path: Arc::default() };
+        let limited = Self {
+            disk,
+            total: Arc::new(Total { bytes: 0.into(), limit: limit.into(), refusals: 0.into() }),
+            by_path: Arc::default(),
+        };
         limited.measure("")?;
         Ok(limited)
     }
@@ -85,6 +89,11 @@ impl<D: Disk> LimitedDisk<D> {
     /// The lengths of all files together.
     pub fn used(&self) -> u64 {
         self.total.bytes.load(Relaxed)
+    }
+
+    /// How many changes have failed for the limit. The engine refuses most commits before it comes to that.
+    pub fn refusals(&self) -> u64 {
+        self.total.refusals.load(Relaxed)
     }
 
     fn measure(&self, dir: &str) -> Result<(), Error> {
@@ -169,6 +178,7 @@ impl<F: File> LimitedFile<F> {
     ) -> Result<T, Error> {
         if !self.length.grow_to(end) {
             probe!("a file cannot grow beyond the limit of its disk");
+            self.length.total.refusals.fetch_add(1, Relaxed);
             return Err(Error::new(operation, &self.path, ErrorKind::NoSpace));
         }
         match change() {

@@ -118,7 +118,7 @@ impl Run {
         let result = session.execute("CHECKPOINT");
         // A store may ignore that it cannot remove a file.
         if result.is_ok()
-            && !self.machine.has_failed()
+            && !self.has_failed()
             && let Some(log) = self.logs().into_iter().find(|log| before.contains(log))
         {
             self.report(broken("files", "log-kept", format!("{log} is still there after a checkpoint")));

@@ -20,6 +20,11 @@ impl Run {
         engine.open_on(disk, AnyDisk::new(limited))
     }
 
+    /// Whether a fault has hit the present process. A write that the limit refuses counts like one that a full disk refuses.
+    pub(super) fn has_failed(&self) -> bool {
+        self.machine.has_failed() || self.schedule.limited.borrow().as_ref().is_some_and(|disk| disk.refusals() > 0)
+    }
+
     pub(super) fn check_limit(&self) {
         let Some(limit) = self.schedule.limit.get() else { return };
         let bytes = self.schedule.disk().file_bytes();

@@ -239,7 +239,7 @@ impl Run {
 
     /// Checks that a failure has a cause, and returns what it says about the operation.
     fn explain(&self, failure: &Failure, may_conflict: bool) -> Ending {
-        let has_failed = self.machine.has_failed();
+        let has_failed = self.has_failed();
         let is_short = self.machine.is_short_of_space() || self.schedule.was_full.get();
         let has_cause = match failure {
             Failure::Storage(error) => has_failed || (error.is_full() && is_short),

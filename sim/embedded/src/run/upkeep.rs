@@ -77,7 +77,7 @@ impl Run {
         await_upkeep();
         database.checkpoint_every(self.checkpoint_interval())?;
         loaded?;
-        let has_fault = self.machine.has_failed() || self.machine.is_short_of_space() || self.schedule.was_full.get();
+        let has_fault = self.has_failed() || self.machine.is_short_of_space() || self.schedule.was_full.get();
         if is_alone && !has_fault {
             if self.checkpoint_interval().is_some()
                 && let Some(log) = self.logs().iter().find(|log| old_logs.contains(log))
