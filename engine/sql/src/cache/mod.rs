@@ -4,6 +4,7 @@
 
 mod clock;
 mod doorkeeper;
+pub(crate) mod relations;
 pub(crate) mod results;
 pub(crate) mod usage;
 pub(crate) mod workload;
@@ -14,6 +15,7 @@ pub use doorkeeper::Doorkeeper;
 #[derive(Default)]
 pub struct QueryCaches {
     pub results: results::ResultCache,
+    pub(crate) relations: relations::Relations,
     pub(crate) workload: workload::Workload,
     pub(crate) usage: std::sync::Arc<usage::Usage>,
     /// The name of each role by its number, when somebody last read all roles. Roles are stored by name.

@@ -120,6 +120,15 @@ pub(crate) enum Relation {
 }
 
 impl Relation {
+    /// `None` for another kind of object.
+    pub fn decode(bytes: &[u8]) -> Result<Option<Self>> {
+        Ok(match Object::decode(bytes)? {
+            Object::Table(table) => Some(Self::Table(Arc::new(table))),
+            Object::View(view) => Some(Self::View(Arc::new(view))),
+            _ => None,
+        })
+    }
+
     pub fn table(&self) -> Option<&Table> {
         match self {
             Self::Table(table) => Some(table),
@@ -261,11 +270,15 @@ impl<'a> Catalog<'a> {
         if let Some(relation) = self.relations.borrow().get(name) {
             return Ok(Some(relation.clone()));
         }
-        let relation = match self.object(name)? {
-            Some(Object::Table(table)) => Relation::Table(Arc::new(table)),
-            Some(Object::View(view)) => Relation::View(Arc::new(view)),
-            _ => return Ok(None),
+        let key = object_key(&name.encode());
+        let bytes = self.txn.get(&key, Read::Schema)?;
+        let relation = match (&bytes, self.variables.and_then(Variables::inputs)) {
+            (Some(bytes), Some(inputs)) => inputs.caches.relations.decode(bytes)?,
+            (Some(bytes), None) => Relation::decode(bytes)?,
+            (None, _) => None,
         };
+        self.remember(key, bytes);
+        let Some(relation) = relation else { return Ok(None) };
         self.relations.borrow_mut().insert(name.clone(), relation.clone());
         Ok(Some(relation))
     }

@@ -27,7 +27,8 @@ impl Change<'_> {
             let before = table.clone();
             // The storage key of every row changes, and with it the entries of all indexes.
             self.set_primary_key(table, definition.name.as_deref(), columns, &[])?;
-            return self.rewrite(&before, table, |_, _| Ok(()));
+            let rows = self.changed_rows(&before, Ok)?;
+            return self.replace_rows(&before, table, rows);
         }
         self.add_constraint(table, definition)?;
         match (&definition.constraint, table.foreign_keys.last()) {
