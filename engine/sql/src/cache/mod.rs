@@ -3,8 +3,8 @@
 //! All of it is in memory, bounded, and unknown to other nodes. None of it changes a result.
 
 mod clock;
+pub(crate) mod decoded;
 mod doorkeeper;
-pub(crate) mod relations;
 pub(crate) mod results;
 pub(crate) mod usage;
 pub(crate) mod workload;
@@ -15,7 +15,7 @@ pub use doorkeeper::Doorkeeper;
 #[derive(Default)]
 pub struct QueryCaches {
     pub results: results::ResultCache,
-    pub(crate) relations: relations::Relations,
+    pub(crate) relations: decoded::Decoded,
     pub(crate) workload: workload::Workload,
     pub(crate) usage: std::sync::Arc<usage::Usage>,
     /// The name of each role by its number, when somebody last read all roles. Roles are stored by name.

@@ -273,7 +273,7 @@ impl<'a> Catalog<'a> {
         let key = object_key(&name.encode());
         let bytes = self.txn.get(&key, Read::Schema)?;
         let relation = match (&bytes, self.variables.and_then(Variables::inputs)) {
-            (Some(bytes), Some(inputs)) => inputs.caches.relations.decode(bytes)?,
+            (Some(bytes), Some(inputs)) => inputs.caches.relations.get_or_decode(bytes, Relation::decode)?,
             (Some(bytes), None) => Relation::decode(bytes)?,
             (None, _) => None,
         };
