@@ -4,6 +4,7 @@
 //! the default, which the engine had then.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use engine::knob;
 use rand_core::Rng;
@@ -62,10 +63,12 @@ pub fn validate(knobs: &Knobs) -> Result<(), Invalid> {
 /// Sets the knobs of this thread. All others get their defaults.
 ///
 /// # Panics
-/// If a value is too small, which the validation of a scenario rules out.
+/// If a knob is unknown or a value is too small, which the validation of a scenario rules out.
 pub fn apply(knobs: &Knobs) {
-    for knob in knob::KNOBS {
-        knob.set(knobs.get(knob.name).copied().unwrap_or(knob.default));
+    // A store has hundreds of lives, and each sets a few of the knobs.
+    knob::KNOBS.iter().for_each(|knob| knob.set(knob.default));
+    for (name, &value) in knobs {
+        named(name).expect("the engine has the knob").set(value);
     }
 }
 
@@ -88,7 +91,8 @@ pub fn with<T>(values: &[(&str, usize)], work: impl FnOnce() -> T) -> T {
 
 /// The knob of the engine with this name.
 pub fn named(name: &str) -> Option<&'static knob::Knob> {
-    knob::KNOBS.iter().find(|knob| knob.name == name)
+    static SORTED: LazyLock<Vec<&knob::Knob>> = LazyLock::new(knob::all);
+    SORTED.binary_search_by_key(&name, |knob| knob.name).ok().map(|place| SORTED[place])
 }
 
 #[cfg(test)]
