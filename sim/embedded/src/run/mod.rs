@@ -123,6 +123,12 @@ pub(super) async fn run(machine: Rc<Machine>, Scenario { seed, options, lives, .
             run.spawn(move |run| run.work(thread));
         }
         run.join().await?;
+        // The check needs a thread that is alone, and no fault. That seldom happens by chance.
+        if run.options.has_upkeep_thread && faults.is_empty() {
+            let id = ids.next().expect("ids do not end");
+            run.spawn(move |run| run.expect_upkeep_alone(id));
+            run.join().await?;
+        }
         run.check_count_at_rest()?;
         run.machine.end_life(&faults, || drop((database, run.database.take())));
     }

@@ -14,6 +14,7 @@ use sim_core::{tasks, threads};
 use super::{Database, Run, Store};
 use crate::audit;
 use crate::ledger::broken;
+use crate::operation::Action;
 
 impl Run {
     /// Starts a thread whenever the database asks for its upkeep. Each fourth one also builds advised indexes.
@@ -53,6 +54,11 @@ impl Run {
     pub(super) fn logs(&self) -> Vec<String> {
         let paths = self.schedule.disk().files().into_iter().map(|(path, _)| path);
         paths.filter(|path| path.contains("/log.") || path.contains("/wal.")).collect()
+    }
+
+    pub(super) fn expect_upkeep_alone(&self, id: u64) {
+        let Some(database) = self.database.borrow().clone() else { return };
+        self.perform(&database, &mut database.session(), &mut None, id, Action::Upkeep);
     }
 
     pub(super) fn expect_upkeep(
