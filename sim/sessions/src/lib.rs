@@ -46,8 +46,9 @@ const CHECKER: &str = "dialogues";
 
 const SUBJECT: Subject = Subject { name: Sessions::NAME, checkers: &[CHECKER], stack_bytes: stacks::SHALLOW };
 
-/// The most steps of a dialogue that a seed draws.
-const DRAWN_STEPS: u64 = 30;
+/// The most steps of a dialogue that a seed draws. A dialogue keeps its schema, its knobs and its kind of database, and many bugs need
+/// certain ones. So a further dialogue finds more than further steps do.
+const DRAWN_STEPS: u64 = 18;
 
 /// The name of the only fault.
 const SPLIT: &str = "split message";

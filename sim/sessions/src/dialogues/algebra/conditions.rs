@@ -116,11 +116,13 @@ impl Generator<'_> {
     pub fn column_test(&mut self, outer: &[Alias], alias: Alias) -> Expression {
         let own = self.column_of(alias);
         let own = self.computed(outer, own);
-        let test = match self.scene.below(9) {
+        let test = match self.scene.below(10) {
             0 => tested(self.scene.choose(&[IS_NULL, IS_NOT_NULL]), own),
             1 => binary(self.scene.choose(&[SAME, DIFFERENT]), own, self.operand(outer)),
             2 => return binary(EQUAL, own, self.operand(outer)),
             3 => self.row_comparison(outer, alias),
+            // The list can hold although a column in it is NULL.
+            4 => is_among(own, "IN (@)", vec![self.column_of(alias), self.column_of(alias), self.operand(outer)]),
             _ => self.key_range(outer, own),
         };
         self.maybe_tested(test)

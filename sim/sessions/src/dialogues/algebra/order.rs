@@ -56,7 +56,7 @@ impl Order {
         let keys = places.map(|place| {
             let descends = scene.one_in(3);
             let template = if scene.one_in(8) { "greatest(@, @)" } else { "@" };
-            Key { place, descends, nulls_first: descends != scene.one_in(5), template }
+            Key { place, descends, nulls_first: descends != scene.one_in(3), template }
         });
         Self(keys.into())
     }

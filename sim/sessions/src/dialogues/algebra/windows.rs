@@ -73,8 +73,14 @@ struct Window {
 
 impl Window {
     fn draw(scene: &mut Scene, domain: &Domain) -> Self {
-        let (unit, keys) =
-            scene.choose(&[(Unit::Rows, 3), (Unit::Rows, 3), (Unit::Groups, 3), (Unit::Groups, 1), (Unit::Range, 1)]);
+        let (unit, keys) = scene.choose(&[
+            (Unit::Rows, 3),
+            (Unit::Rows, 3),
+            (Unit::Groups, 3),
+            (Unit::Groups, 1),
+            (Unit::Range, 1),
+            (Unit::Range, 1),
+        ]);
         let start = scene.below(6) as i64 - 3;
         let end = start + scene.below(4) as i64;
         let mut order = Order::total(scene).prefix(keys);

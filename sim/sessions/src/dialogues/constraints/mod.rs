@@ -166,9 +166,21 @@ impl Dialogue<'_> {
             }
         }
         let mut model = self.repair(model)?;
-        let commits = self.attempt("COMMIT", &model.all_violations(), &Violations::new())?;
+        let commits = self.commit(&model)?;
         model.defer_all(None);
         Ok(commits.then_some(model))
+    }
+
+    /// Returns whether the transaction has committed. Sometimes a table has another name by then, which must hide no violation.
+    fn commit(&mut self, model: &Model) -> Result<bool, Wrong> {
+        if !self.scene.one_in(if model.pending() > 0 { 3 } else { 20 }) {
+            return self.attempt("COMMIT", &model.all_violations(), &Violations::new());
+        }
+        let table = self.scene.below(model.tables.len());
+        let sql = format!("ALTER TABLE @{table} RENAME TO @renamed; COMMIT");
+        let commits = self.attempt(&sql, &model.all_violations(), &Violations::new())?;
+        let end = if commits { format!("ALTER TABLE @renamed RENAME TO @{table}") } else { "ROLLBACK".into() };
+        self.expect_rows(&end, Vec::new()).map(|()| commits)
     }
 
     /// Repairs all deferred violations, or all but one. A commit that overlooks one of several would still fail.

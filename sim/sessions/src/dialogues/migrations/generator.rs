@@ -59,8 +59,10 @@ impl Generator<'_> {
         Some(if first == second || self.scene.one_in(2) { vec![first] } else { vec![first, second] })
     }
 
+    /// Prefers the newest object. A migration often goes on with what it has just added, while the rows are older than that.
     pub fn find(&mut self, is_wanted: impl Fn(&Object) -> bool) -> Option<Id> {
-        self.pick(&self.model.ids(is_wanted))
+        let ids = self.model.ids(is_wanted);
+        if self.scene.one_in(5) { ids.last().copied() } else { self.pick(&ids) }
     }
 
     pub fn any(&mut self, kind: &Kind) -> Option<Id> {
@@ -202,6 +204,7 @@ impl Generator<'_> {
             self.any(&Kind::Sequence).filter(|_| !matches!(datatype, Type::Enum(_)) && !self.scene.one_in(3));
         let source = match (&self.model[id].kind, sequence) {
             (kind, _) if kind.is_generated() => Source::Nothing,
+            _ if self.model.column(id).source != Source::Nothing && self.scene.one_in(2) => Source::Nothing,
             (Kind::Column(_), Some(sequence)) => Source::Sequence(sequence),
             _ => self.default_for(datatype),
         };

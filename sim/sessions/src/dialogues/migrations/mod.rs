@@ -39,7 +39,7 @@ const KNOBS: &[(&str, &[usize])] = &[
     ("ddl.index_step", &[0, 50, 1 << 16]),
     ("mvcc.write_buffer", &[0, 400, 1 << 20, 1 << 20]),
     ("node.commit_part", &[1, 200, 1 << 30]),
-    ("spool.memory", &[0, 300, 1 << 20]),
+    ("spool.memory", &[0, 200, 300, 1 << 20]),
 ];
 
 /// What builds the first schema, in this order: an action, how often, and one in how many dialogues have it.
@@ -122,7 +122,7 @@ pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
     // A node caches plans, and the database of the universe has temporary files. One in memory is the fastest.
     match scene.below(8) {
         0 | 1 => _ = scene.start_node(),
-        2 => {}
+        2 | 3 => {}
         _ => scene.move_to(Place::Memory { cache_bytes: 0 }),
     }
     let takes_locks = scene.one_in(3);

@@ -108,13 +108,26 @@ impl Dialogue<'_> {
         Some(if self.scene.one_in(4) { [write, check] } else { [check, write] })
     }
 
+    /// Pairs a new column of an empty table with a first row that it would refuse. The change then has no row to check.
+    fn with_first_row(&mut self) -> Result<Option<[Contender; 2]>, Wrong> {
+        self.apply_if_legal(&Change::Truncate { tables: self.model.tables(), cascades: false, restarts: false })?;
+        Ok((0..3 * TRIES).find_map(|_| {
+            let pair = [self.success(Action::Create(Feature::Column))?, self.success(Action::Insert)?];
+            self.serial(pair.each_ref()).is_none().then_some(pair)
+        }))
+    }
+
     /// The rival commits between the client's change and its commit.
     pub(super) fn race(&mut self) -> Result<(), Wrong> {
-        let mut prepared = if self.scene.one_in(2) { self.foreign_key_check()? } else { None };
-        let pair = (0..2).find_map(|_| {
-            let check = prepared.take().or_else(|| self.any_check())?;
-            self.with_spoiling_write(check)
-        });
+        let pair = if self.scene.one_in(10) && !self.model.tables().is_empty() {
+            self.with_first_row()?
+        } else {
+            let mut prepared = if self.scene.one_in(2) { self.foreign_key_check()? } else { None };
+            (0..2).find_map(|_| {
+                let check = prepared.take().or_else(|| self.any_check())?;
+                self.with_spoiling_write(check)
+            })
+        };
         let pair = pair.unwrap_or_else(|| self.any_pair());
         let after_both = self.serial(pair.each_ref());
         let [(own, _), (other, after_other)] = pair;

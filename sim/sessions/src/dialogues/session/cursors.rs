@@ -63,6 +63,7 @@ pub enum PortalMessage {
     BindUnnamed { name: usize, query: Query, is_binary: bool },
     BindPrepared(usize, Binding),
     Execute { name: usize, count: i32, describes: bool },
+    Describe(usize),
     Close(usize),
 }
 
@@ -98,6 +99,7 @@ pub fn draw_portal(scene: &mut Scene, mix: &Mix, session: &Session) -> Request {
         }
         (None, 3 | 4) => PortalMessage::BindPrepared(name, Binding::draw(scene, session)),
         (Some(_), 0) => PortalMessage::Close(name),
+        (Some(_), 1) => PortalMessage::Describe(name),
         _ => PortalMessage::Execute { name, count: scene.choose(&[1, 1, 2, 3, ALL]), describes: scene.one_in(3) },
     })
 }
@@ -151,6 +153,7 @@ impl PortalMessage {
                 let describe = describes.then(|| Frontend::Describe(Target::Portal(NAMES[name].into())));
                 describe.into_iter().chain([execute(NAMES[name], count % ALL)]).collect()
             }
+            Self::Describe(name) => vec![Frontend::Describe(Target::Portal(NAMES[name].into()))],
             Self::Close(name) => vec![Frontend::Close(Target::Portal(NAMES[name].into()))],
         }
     }
@@ -259,6 +262,10 @@ impl Model {
                 }
                 require(!portal.is_done, WRONG_STATE)?;
                 self.execute_portal(name, count, is_last).inspect_err(|_| self.end_portal(name))?;
+            }
+            PortalMessage::Describe(name) => {
+                assume(!self.session.portal(name)?.is_done)?;
+                self.describe_portal(name, false)?;
             }
             PortalMessage::Close(name) => self.session.portals[name] = None,
         }

@@ -43,13 +43,15 @@ pub enum Feature {
     Mistakes,
     /// Queries that fail after they have returned rows.
     LateErrors,
+    /// All queries lock their rows, and all writes go to the same table.
+    RowLocks,
     Conflicts,
     Cancels,
     Reconnects,
 }
 
 /// Each feature is in one of so many steps, and then has this weight among the requests.
-const FEATURES: [(Feature, usize, usize); 25] = [
+const FEATURES: [(Feature, usize, usize); 26] = [
     (Feature::Transactions, 1, 2),
     (Feature::Rows, 1, 2),
     (Feature::Savepoints, 2, 5),
@@ -72,14 +74,17 @@ const FEATURES: [(Feature, usize, usize); 25] = [
     (Feature::Discard, 5, 1),
     (Feature::Mistakes, 3, 3),
     (Feature::LateErrors, 3, 0),
+    (Feature::RowLocks, 20, 0),
     (Feature::Conflicts, 6, 0),
     (Feature::Cancels, 6, 0),
     (Feature::Reconnects, 8, 0),
 ];
 /// Features that change the same state.
-const THEMES: [&[Feature]; 11] = [
+const THEMES: [&[Feature]; 13] = [
     &[Feature::Cursors],
     &[Feature::Cursors, Feature::Rows],
+    &[Feature::Cursors, Feature::Rows, Feature::RowLocks],
+    &[Feature::Cursors, Feature::Savepoints, Feature::Transactions],
     &[Feature::Cursors, Feature::Portals, Feature::Savepoints, Feature::LateErrors],
     &[Feature::Portals, Feature::Transactions, Feature::LateErrors],
     &[Feature::Prepared, Feature::Columns],
@@ -155,16 +160,18 @@ impl Mix {
         }
         // Only the columns of the other table change.
         let usual_table = if theme.contains(&Feature::Columns) { TableName::Other } else { TableName::Unqualified };
+        let locks_all = features.contains(&Feature::RowLocks);
+        let any_table = scene.choose(&[TableName::Unqualified, TableName::Public, TableName::Other]);
         Self {
             shape,
             features,
             weighted,
             settings: [settings::draw_setting(scene), settings::draw_setting(scene)],
-            tables: [usual_table, scene.choose(&[TableName::Unqualified, TableName::Public, TableName::Other])],
+            tables: if locks_all { [TableName::Public; 2] } else { [usual_table, any_table] },
             interleaves: scene.one_in(3),
             longest_batch: if shape == Shape::Implicit { 6 } else { scene.choose(&[1, 3, 6]) },
             error_odds: if shape == Shape::Deep { 12 } else { scene.choose(&[2, 5, 12]) },
-            lock_odds: scene.choose(&[2, 8, 8]),
+            lock_odds: if locks_all { 1 } else { scene.choose(&[2, 8, 8]) },
         }
     }
 
@@ -257,7 +264,7 @@ impl Mix {
             Feature::Past => {
                 Statement::Query(Query::draw_with(Verb::SelectPast(model.past_position), scene, self, session))
             }
-            Feature::LateErrors | Feature::Conflicts | Feature::Cancels | Feature::Reconnects => {
+            Feature::LateErrors | Feature::RowLocks | Feature::Conflicts | Feature::Cancels | Feature::Reconnects => {
                 unreachable!("their weight is 0")
             }
         };

@@ -18,6 +18,7 @@ use engine_postgres::message::Frontend;
 
 use self::model::{State, Statement, Stop};
 use self::schema::Schema;
+use self::statements::CARDINALITY_VIOLATION;
 use self::triggers::{TRIGGERS, Trigger};
 use super::direct::Knobs;
 use super::rows::{Row, outcome, sorted};
@@ -40,6 +41,10 @@ const KNOBS: [(&str, &[usize]); 3] = [
     ("mvcc.write_buffer", &[0, 300, 1 << 20, 1 << 20]),
 ];
 
+/// With these, the rows of most statements go through a file, and come back in several parts.
+const SPILLING: [(&str, &[usize]); 3] =
+    [("spool.memory", &[0, 0, 150]), ("executor.batch", &[1, 1, 2]), ("mvcc.write_buffer", &[0, 300, 1 << 20])];
+
 /// Conditions that hold for all rows, and lead to different indexes.
 const AUDITS: [&str; 4] = ["true", "k >= 0", "(a >= 0 OR a IS NULL)", "(b >= 0 OR b IS NULL)"];
 
@@ -55,11 +60,13 @@ struct Dialogue<'s> {
 }
 
 pub fn hold(scene: &mut Scene, steps: u8) -> Result<(), Wrong> {
-    let _checks = super::in_memory::move_by_chance(scene);
-    if scene.one_in(2) {
+    // Only the scenario's store can take rows that leave the memory.
+    let may_spill = scene.one_in(4);
+    let _checks = (!may_spill).then(|| super::in_memory::move_by_chance(scene));
+    if !may_spill && scene.one_in(2) {
         scene.start_node();
     }
-    let _knobs = Knobs::draw(scene, &KNOBS);
+    let _knobs = Knobs::draw(scene, if may_spill { &SPILLING } else { &KNOBS });
     let settings = ["implicit_locks", "enable_seqscan"].map(|name| (name, scene.choose(&["on", "off"])));
     let client = scene.connect(&settings)?.parsing_apart();
     let mut setup = vec!["CREATE TABLE @log (who int, changed int, seen int)".to_owned()];
@@ -170,6 +177,8 @@ impl Dialogue<'_> {
         let odds = match (statement.run)(&mut after) {
             Err(Stop::Unspecified) => return false,
             _ if after.log.len() > self.state.log.len() + MAX_FIRINGS => return false,
+            // Few statements meet a row twice.
+            Err(Stop::Error(CARDINALITY_VIOLATION)) => 1,
             Err(Stop::Error(_)) => 8,
             Ok(rows) if rows.is_empty() => 16,
             Ok(rows) if rows.len() == 1 || after.tables.iter().any(Vec::is_empty) => 3,
