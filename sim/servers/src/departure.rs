@@ -15,7 +15,7 @@ use super::machines::{Machine, World};
 use super::sql::Connection;
 use super::trials::{Broken, require};
 
-const DEPARTURES: usize = 3;
+const DEPARTURES: usize = 6;
 const INSERT: &str = "INSERT INTO unfinished VALUES (1)";
 
 /// What the client has begun when it leaves.

@@ -196,9 +196,9 @@ impl Disks {
 fn draw_knobs(source: &Source, random: &mut impl Draw) -> Knobs {
     let mut knobs =
         if chance(random, 700_000) { knobs::draw_from(|name| source.stream(name, 0)) } else { Knobs::new() };
-    // The defaults of these are so large that the usual draw seldom comes near the size of a statement.
-    for (name, most) in [("node.steps_at_once", 64), ("spill.memory", 512)] {
-        let value = scaled(random, most) as usize;
+    // The defaults of these are so large that the usual draw seldom comes near the size of a statement or of a store.
+    for (name, most) in [("node.steps_at_once", 64), ("spill.memory", 512), ("snapshot.rate", 1)] {
+        let value = knobs::named(name).expect("the engine has the knob").least + scaled(random, most) as usize;
         if chance(random, 250_000) {
             knobs.insert(name.into(), value);
         }

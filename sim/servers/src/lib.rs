@@ -38,6 +38,7 @@ mod refusals;
 mod reload;
 mod resources;
 mod rest;
+mod rivals;
 mod run;
 mod scenario;
 mod sealed;

@@ -13,6 +13,9 @@ use super::odd_node::write;
 use super::run::settle;
 use super::trials::{Broken, copy_files, require};
 
+/// A new node has its id and its log after fewer operations of its disk.
+const OPERATIONS_OF_A_JOIN: u32 = 40;
+
 /// How far a new node has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum JoinStep {
@@ -75,6 +78,19 @@ pub(super) async fn failed_join(world: &Rc<World>, member: &Machine) -> Result<(
     require(world.within(30, is_removed).await, || format!("node {id} cannot be removed after its failed join"))
 }
 
+pub(super) async fn interrupted_join(world: &Rc<World>) -> Result<(), Broken> {
+    let joiner = world.add_machine(false);
+    let mut operations = 0;
+    while operations < OPERATIONS_OF_A_JOIN && joiner.id.get().is_none() {
+        operations += 1 + world.below(4) as u32;
+        world.start(&joiner);
+        joiner.disk.crash_after(operations);
+        world.within(2, async || joiner.is_ready() || !joiner.disk.is_running()).await;
+        world.cut_power(&joiner);
+    }
+    Ok(settle(world).await?)
+}
+
 pub(super) async fn replacement(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     world.cut_power(machine);
     machine.disk.wipe();
@@ -98,8 +114,10 @@ pub(super) async fn succession(world: &Rc<World>, machine: &Rc<Machine>) -> Resu
     require(world.within(30, is_removed).await, || format!("node {id} cannot be removed"))?;
     world.removed.borrow_mut().insert(id);
     settle(world).await?;
-    world.start(&world.add_machine(false));
-    Ok(settle(world).await?)
+    let successor = world.add_machine(false);
+    world.start(&successor);
+    settle(world).await?;
+    require(successor.is_ready(), || format!("after the removal of node {id}, a new node is taken for a removed one"))
 }
 
 /// Two members come back on each other's machine, as pods do that have exchanged their addresses. Neither is a copy.

@@ -31,7 +31,7 @@ pub(super) async fn needless_replacement(world: &Rc<World>, machine: &Rc<Machine
 
 /// The operator removes a node that runs, while so many others are down that only a bare majority is left.
 pub(super) async fn last_majority(world: &Rc<World>) -> Result<(), Broken> {
-    let leader = world.leader().await.ok_or_else(|| Broken("a cluster that has settled has no leader".into()))?;
+    let leader = world.settled_leader().await?;
     let mut members = world.members();
     members.sort_by_key(|member| member.number != leader.number);
     // With an even number of voters, a majority without one of its nodes is still a majority of the rest.

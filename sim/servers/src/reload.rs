@@ -16,12 +16,15 @@ enum Limit {
     DataSize,
     MessageSize,
     IdleTransaction,
+    Connections,
 }
 
 pub(super) async fn hold(world: &World, machine: &Machine) -> Result<(), Broken> {
     let shared = machine.settings.borrow().clone().expect("a member runs");
     let lifted = Settings::clone(&shared.get());
-    for limit in [Limit::DataSize, Limit::MessageSize, Limit::IdleTransaction] {
+    // With these, the server is beyond the new limit of connections, and not just at it.
+    let _others = [Connection::open(world, machine).await?, Connection::open(world, machine).await?];
+    for limit in [Limit::DataSize, Limit::MessageSize, Limit::IdleTransaction, Limit::Connections] {
         let mut limited = lifted.clone();
         limit.set(&mut limited);
         shared.replace(limited);
@@ -40,6 +43,7 @@ impl Limit {
             Self::DataSize => settings.max_data_size = Some(1),
             Self::MessageSize => settings.max_message_size = 1_024,
             Self::IdleTransaction => settings.idle_in_transaction_session_timeout = Some(Duration::from_millis(100)),
+            Self::Connections => settings.max_connections = 1,
         }
     }
 
@@ -53,12 +57,14 @@ impl Limit {
                 sleep(Duration::from_millis(400)).await;
                 client.query("COMMIT").await
             }
+            Self::Connections => client.query("SELECT 1").await,
         }
     }
 
     fn explains(self, failure: &Failure) -> bool {
         match self {
             Self::DataSize => failure.state() == Some(SqlState::DISK_FULL),
+            Self::Connections => failure.state() == Some(SqlState::TOO_MANY_CONNECTIONS),
             // The server may hang up before the client has read the error.
             Self::MessageSize | Self::IdleTransaction => failure.ends_connection(),
         }

@@ -85,7 +85,7 @@ pub async fn found(world: &Rc<World>) -> Result<Rc<Machine>, Verdict> {
 
 /// Lets the other nodes join.
 pub async fn grow(world: &Rc<World>) -> Result<(), Verdict> {
-    for _ in 1..world.scenario.nodes {
+    for _ in world.members().len()..world.scenario.nodes.into() {
         world.start(&world.add_machine(false));
     }
     settle(world).await
@@ -100,6 +100,9 @@ pub async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
     })?;
     if world.scenario.trials.contains(&Trial::FailedJoin) {
         Trial::FailedJoin.judge(world, life_cycle::failed_join(world, &founder).await)?;
+    }
+    if world.scenario.trials.contains(&Trial::InterruptedJoin) && world.scenario.nodes > 1 {
+        Trial::InterruptedJoin.judge(world, life_cycle::interrupted_join(world).await)?;
     }
     grow(world).await?;
     let mut sessions = mix.sessions();
@@ -116,7 +119,7 @@ pub async fn direct(world: &Rc<World>) -> Result<(), Verdict> {
     recover(world, async |connection| mix.audit(Box::new(connection)).await).await?;
     world.judge_overdue().await?;
     judge(world, &mix)?;
-    for trial in &world.scenario.trials {
+    for trial in world.scenario.trials.iter().filter(|trial| trial.fits(world)) {
         world.causes.note_fault(Cause::Outage);
         world.causes.note_fault(Cause::FullDisk);
         trial.hold(world).await?;
@@ -200,7 +203,7 @@ async fn recover<'w>(
     settle(world).await
 }
 
-/// Starts the servers that are down. Waits until all are voters, and know each other and the same leader.
+/// Starts the servers that are down. Waits until all are voters, and know each other's addresses and the same leader.
 pub async fn settle(world: &Rc<World>) -> Result<(), Verdict> {
     let mut obstacle = None;
     let is_settled = async || {
@@ -241,6 +244,13 @@ async fn find_obstacle(world: &World) -> Option<String> {
             return Some(format!(
                 "the nodes have the ids {ids}, but n{number} {readiness}knows {known} members, {leader}, and the connected voters {sound}"
             ));
+        }
+        for other in &members {
+            let address = Some(other.peer_address().to_string());
+            if !status.members.iter().any(|member| Some(member.id) == other.id.get() && member.peer_address == address)
+            {
+                return Some(format!("n{} does not know the present address of n{}", machine.number, other.number));
+            }
         }
     }
     None

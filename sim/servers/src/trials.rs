@@ -24,7 +24,7 @@ use super::machines::{Machine, World};
 use super::run::settle;
 use super::space::{store_size, time_of_small_steps};
 use super::sql::Connection;
-use super::{cancel, departure, lagging, life_cycle, odd_node, overload, password, refusals, reload};
+use super::{cancel, departure, lagging, life_cycle, odd_node, overload, password, refusals, reload, rivals};
 use crate::mixed::Failure;
 use sim_core::in_words;
 use sim_core::verdict::Verdict;
@@ -49,7 +49,7 @@ pub enum Trial {
     Orphans,
     /// A notification reaches a client that waits on another node.
     Notification,
-    /// A row that would block the nodes for long is refused.
+    /// A commit that would block the nodes for long is refused.
     Oversized,
     /// The records of clients that have left are removed.
     Expiry,
@@ -101,43 +101,57 @@ pub enum Trial {
     Succession,
     /// Two members exchange their addresses.
     Exchange,
+    /// The power of a new node fails again and again, each time later in its start. The node joins all the same.
+    InterruptedJoin,
+    /// Two operators move the lead to different nodes at once. Each is told of success only if its node has led.
+    RivalTransfers,
+    /// The lead is to move to a node that is cut off in that moment. The other nodes go on.
+    LostSuccessor,
+    /// Operators remove all members at once. One stays.
+    RivalRemovals,
 }
 
-/// Each trial with its name, and its chance in parts per million. Those that take long are rare.
+/// Each trial with its name, and its chance in parts per million. Most trials take a twentieth of the time that the clients of a run
+/// take, and only they can find their bugs. So those with many variants are in most runs, and only those that take long are rare.
 const TRIALS: &[(Trial, &str, u32)] = &[
-    (Trial::Handover, "handover", 150_000),
-    (Trial::NoQuorum, "no-quorum", 80_000),
+    (Trial::Handover, "handover", 200_000),
+    (Trial::NoQuorum, "no-quorum", 500_000),
     (Trial::Copy, "copy", 80_000),
-    (Trial::Stranger, "stranger", 80_000),
-    (Trial::Garbage, "garbage", 80_000),
-    (Trial::Orphans, "orphans", 100_000),
-    (Trial::Notification, "notification", 50_000),
-    (Trial::Oversized, "oversized", 15_000),
-    (Trial::Expiry, "expiry", 150_000),
-    (Trial::Backup, "backup", 50_000),
-    (Trial::Password, "password", 30_000),
-    (Trial::Blocker, "blocker", 80_000),
-    (Trial::Vacuum, "vacuum", 100_000),
-    (Trial::Statistics, "statistics", 60_000),
-    (Trial::Checkpoint, "checkpoint", 100_000),
-    (Trial::OldImage, "old-image", 150_000),
-    (Trial::Divergence, "divergence", 50_000),
+    (Trial::Stranger, "stranger", 150_000),
+    (Trial::Garbage, "garbage", 150_000),
+    (Trial::Orphans, "orphans", 500_000),
+    (Trial::Notification, "notification", 150_000),
+    (Trial::Oversized, "oversized", 50_000),
+    (Trial::Expiry, "expiry", 80_000),
+    (Trial::Backup, "backup", 250_000),
+    (Trial::Password, "password", 150_000),
+    (Trial::Blocker, "blocker", 150_000),
+    (Trial::Vacuum, "vacuum", 60_000),
+    (Trial::Statistics, "statistics", 150_000),
+    (Trial::Checkpoint, "checkpoint", 150_000),
+    (Trial::OldImage, "old-image", 200_000),
+    (Trial::Divergence, "divergence", 100_000),
     (Trial::WrongClock, "wrong-clock", 100_000),
-    (Trial::Cancel, "cancel", 100_000),
+    (Trial::Cancel, "cancel", 700_000),
     (Trial::FailedJoin, "failed-join", 300_000),
     (Trial::Replacement, "replacement", 400_000),
     (Trial::Copies, "copies", 300_000),
     (Trial::EmptyFounder, "empty-founder", 350_000),
-    (Trial::SmallDisks, "small-disks", 450_000),
-    (Trial::Overload, "overload", 350_000),
-    (Trial::NeedlessReplacement, "needless-replacement", 80_000),
-    (Trial::LastMajority, "last-majority", 150_000),
-    (Trial::CutLog, "cut-log", 150_000),
-    (Trial::Departure, "departure", 400_000),
-    (Trial::Reload, "reload", 150_000),
-    (Trial::Lagging, "lagging", 300_000),
-    (Trial::Succession, "succession", 250_000),
-    (Trial::Exchange, "exchange", 250_000),
+    (Trial::SmallDisks, "small-disks", 250_000),
+    (Trial::Overload, "overload", 250_000),
+    (Trial::NeedlessReplacement, "needless-replacement", 150_000),
+    (Trial::LastMajority, "last-majority", 200_000),
+    (Trial::CutLog, "cut-log", 200_000),
+    (Trial::Departure, "departure", 800_000),
+    (Trial::Reload, "reload", 500_000),
+    (Trial::Lagging, "lagging", 600_000),
+    (Trial::Succession, "succession", 600_000),
+    (Trial::Exchange, "exchange", 400_000),
+    (Trial::InterruptedJoin, "interrupted-join", 600_000),
+    (Trial::RivalTransfers, "rival-transfers", 700_000),
+    (Trial::LostSuccessor, "lost-successor", 600_000),
+    // The last one, because it leaves a single member.
+    (Trial::RivalRemovals, "rival-removals", 700_000),
 ];
 
 /// What a trial has seen instead of what was promised.
@@ -159,6 +173,12 @@ pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result
     if holds { Ok(()) } else { Err(Broken(otherwise())) }
 }
 
+impl World {
+    pub(super) async fn settled_leader(&self) -> Result<Rc<Machine>, Broken> {
+        self.leader().await.ok_or_else(|| Broken("a cluster that has settled has no leader".into()))
+    }
+}
+
 impl Trial {
     pub(super) fn draw(random: &mut impl Draw) -> Vec<Self> {
         TRIALS.iter().filter(|(_, _, ppm)| chance(random, *ppm)).map(|(trial, ..)| *trial).collect()
@@ -168,13 +188,16 @@ impl Trial {
         TRIALS.iter().find(|(trial, ..)| *trial == self).expect("all trials are listed").1
     }
 
-    pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
+    /// Whether it can be held on the cluster as that is now.
+    pub(super) fn fits(self, world: &World) -> bool {
         let least_members = match self {
             Self::OldImage
             | Self::Divergence
             | Self::Replacement
             | Self::LastMajority
             | Self::CutLog
+            | Self::RivalTransfers
+            | Self::LostSuccessor
             | Self::Lagging => 3,
             Self::Handover
             | Self::NoQuorum
@@ -186,18 +209,22 @@ impl Trial {
             | Self::NeedlessReplacement
             | Self::Succession
             | Self::Exchange
+            | Self::RivalRemovals
             | Self::EmptyFounder => 2,
             _ => 1,
         };
-        let takes_too_long = match self {
+        let is_left_out = match self {
             // With the usual retention, records stay for millions of entries.
             Self::Expiry => world.scenario.retention > 10,
             Self::Lagging => world.scenario.raft_log_size > lagging::MOST_LOG_BYTES,
+            // The second node has done that, and no other one depends on a single peer.
+            Self::InterruptedJoin => true,
             _ => false,
         };
-        if world.members().len() < least_members || takes_too_long {
-            return Ok(());
-        }
+        world.members().len() >= least_members && !is_left_out
+    }
+
+    pub(super) async fn hold(self, world: &Rc<World>) -> Result<(), Verdict> {
         world.record.note(format!("trial: {}", self.name()));
         // Connections that a power loss has silenced would keep their sessions, and an order may still be under way.
         world.network.reset(1_000_000);
@@ -205,7 +232,7 @@ impl Trial {
         settle(world).await?;
         let machine = world.any_member();
         let result = match self {
-            _ if world.members().len() < least_members => return Ok(()),
+            _ if !self.fits(world) => return Ok(()),
             Self::Handover => handover(world, &machine).await,
             Self::NoQuorum => no_quorum(world, &machine).await,
             Self::Copy => copy(world, &machine).await,
@@ -219,6 +246,10 @@ impl Trial {
             Self::CutLog => refusals::cut_log(world, &machine).await,
             Self::Succession => life_cycle::succession(world, &machine).await,
             Self::Exchange => life_cycle::exchange(world, &machine).await,
+            Self::InterruptedJoin => unreachable!("it is held while the cluster grows"),
+            Self::RivalTransfers => rivals::transfers(world).await,
+            Self::LostSuccessor => lost_successor(world).await,
+            Self::RivalRemovals => rivals::removals(world).await,
             Self::Departure => departure::hold(world, &machine).await,
             Self::Reload => reload::hold(world, &machine).await,
             Self::Lagging => lagging::hold(world).await,
@@ -259,6 +290,17 @@ async fn handover(world: &World, machine: &Machine) -> Result<(), Broken> {
     let (transferred, committed) = join(world.remote(&world.any_member()).transfer(None), commit).await;
     transferred.map_err(|error| Broken(format!("the lead has not moved: {error}")))?;
     committed.map(drop).map_err(|failure| Broken(format!("the handover has failed an open transaction: {failure}")))
+}
+
+async fn lost_successor(world: &World) -> Result<(), Broken> {
+    let leader = world.settled_leader().await?;
+    let mut followers = world.members();
+    followers.retain(|member| member.number != leader.number);
+    let successor = followers.remove(world.below(followers.len()));
+    cut(world, std::slice::from_ref(&successor), &world.members(), true);
+    let answer = world.remote(&leader).transfer(successor.id.get()).await;
+    require(answer.is_err(), || "the transfer to a node that is cut off was reported as done".into())?;
+    odd_node::write(world, &followers[0], "not handed over").await
 }
 
 async fn no_quorum(world: &World, machine: &Rc<Machine>) -> Result<(), Broken> {
@@ -339,12 +381,19 @@ async fn garbage(world: &World, machine: &Machine) -> Result<(), Broken> {
     Ok(())
 }
 
-async fn orphans(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
+async fn orphans(world: &Rc<World>, machine: &Rc<Machine>) -> Result<(), Broken> {
     let other = world.any_member();
     let (mut doomed, mut living) = (Connection::open(world, machine).await?, Connection::open(world, &other).await?);
     doomed.query("CREATE TEMP TABLE orphan (k int)").await?;
     living.query("CREATE TEMP TABLE kept (k int)").await?;
     machine.kill();
+    if world.members().len() > 1 && world.below(2) == 0 {
+        // Its first attempt to clean up then fails for lack of a quorum.
+        cut(world, std::slice::from_ref(machine), &world.members(), true);
+        world.start(machine);
+        sleep(Duration::from_secs(7)).await;
+        world.heal();
+    }
     settle(world).await?;
     let mut observer = Connection::open(world, machine).await?;
     let find = "SELECT relname FROM pg_class WHERE relname = 'orphan'";
@@ -369,8 +418,9 @@ async fn notification(world: &World, machine: &Machine) -> Result<(), Broken> {
 
 async fn oversized(world: &World, machine: &Machine) -> Result<(), Broken> {
     // In two values, because no function makes a text of more than 16 MiB.
-    let insert = "CREATE TABLE oversized AS SELECT repeat('x', 9 << 20) AS a, repeat('y', 8 << 20) AS b";
-    let answer = Connection::open(world, machine).await?.query(insert).await;
+    // A commit has the rows that it returns too. A stored row would first spill, and the simulated disk keep many copies of it.
+    let update = "UPDATE trials SET v = '' WHERE k = 0 RETURNING repeat('x', 9 << 20), repeat('y', 8 << 20)";
+    let answer = Connection::open(world, machine).await?.query(update).await.map(drop);
     let is_refused = answer.as_ref().is_err_and(|failure| failure.state() == Some(SqlState::PROGRAM_LIMIT_EXCEEDED));
     require(is_refused, || in_words!("a row of 17 MiB has got {answer:?} instead of 54000"))
 }
@@ -430,8 +480,12 @@ async fn backup(world: &Rc<World>, machine: &Machine) -> Result<(), Broken> {
     world.start_joining(&restored, Vec::new());
     require(world.within(5, async || restored.is_ready()).await, || "a restored node does not start".into())?;
     let count = "SELECT count(*) || ' ' || count(DISTINCT n) FILTER (WHERE k IN (1, 80)) FROM wide";
-    let found = Connection::open(world, &restored).await?.query(count).await?;
+    let mut reader = Connection::open(world, &restored).await?;
+    let found = reader.query(count).await?;
+    let given = Connection::open(world, machine).await?.query("SELECT txid_current()").await?.concat();
+    let is_new = reader.query(&format!("SELECT txid_current() > {given}")).await? == ["t"];
     restored.kill();
+    require(is_new, || format!("a restored node can give out the transaction id {given} again"))?;
     require(found == ["80 1"], || format!("a restored node has {found:?} rows and counts, instead of 80 and 1"))
 }
 
