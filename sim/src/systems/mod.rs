@@ -41,8 +41,9 @@ pub(crate) fn subjects() -> Subjects {
 /// The name of a system, and what draws its universe.
 type Drawn = (&'static str, fn(u64, &Overrides) -> Universe);
 
-/// The system of a seed, or `None` for the cluster. 70 of 100 seeds draw a system with several nodes. The shares give each system but
-/// the twins at least a tenth of the CPU time, and sessions the most, because they test the most code.
+/// The system of a seed, or `None` for the cluster. 67 of 100 seeds draw a system with several nodes. The shares follow the time in
+/// which each system finds planted bugs, see `tools/plants/search`. Sessions and servers each get over a quarter of the CPU time, because
+/// most of their bugs show nowhere else. Nodes find the bugs of Raft in half of the time that the cluster needs.
 ///
 /// All seeds draw the cluster if an override means something only to the cluster.
 fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
@@ -54,12 +55,12 @@ fn drawn(seed: u64, overrides: &scenarios::Overrides) -> Option<Drawn> {
         return None;
     }
     match below(&mut stream(seed, "system", 0), 100) {
-        0..13 => Some(of::<Store>()),
-        13..22 => Some(of::<Embedded>()),
-        22..30 => Some(of::<Sessions>()),
-        30..41 => Some(of::<Servers>()),
-        41..70 => Some(of::<Nodes>()),
-        70..76 => Some(of::<Twins>()),
+        0..12 => Some(of::<Store>()),
+        12..19 => Some(of::<Embedded>()),
+        19..33 => Some(of::<Sessions>()),
+        33..41 => Some(of::<Servers>()),
+        41..87 => Some(of::<Nodes>()),
+        87..90 => Some(of::<Twins>()),
         _ => None,
     }
 }
