@@ -20,7 +20,7 @@ use crate::mixed::Failure;
 pub(super) const MOST_LOG_BYTES: u32 = 64 << 10;
 
 /// Longer than it takes to fall behind.
-const PATIENCE: Duration = Duration::from_secs(120);
+const PATIENCE: Duration = Duration::from_mins(2);
 
 const ROWS: usize = 200;
 
