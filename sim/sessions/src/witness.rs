@@ -227,6 +227,16 @@ static RULES: &[Rule] = &[
         ends: true,
         applies: |case| state(case.theirs) == "23505" && case.has("UPDATE t") && case.has(" + "),
     },
+    // A schema change checks the deferred constraints of its table.
+    Rule {
+        name: "deferred-until-a-schema-change",
+        ends: true,
+        applies: |case| {
+            case.has("RENAME TO")
+                && case.has("COMMIT")
+                && [case.ours, case.theirs].iter().all(|answer| state(answer).starts_with("23"))
+        },
+    },
     Rule {
         name: "lock-that-was-not-held",
         ends: false,
@@ -257,6 +267,16 @@ static RULES: &[Rule] = &[
             !case.text.starts_with('Q')
                 && ["25006", "42P01", "42501"].contains(&state(case.theirs))
                 && case.has("P\\x00")
+        },
+    },
+    // In a failed transaction, PostgreSQL still describes a statement that returns no rows. Orrery would have to plan it.
+    Rule {
+        name: "described-after-an-error",
+        ends: true,
+        applies: |case| {
+            state(case.ours) == "25P02"
+                && !case.ours.iter().any(|said| matches!(said, Said::Parameters(_)))
+                && case.theirs.iter().any(|said| matches!(said, Said::Parameters(_)))
         },
     },
     Rule {
