@@ -188,7 +188,7 @@ fn only_sweeps_of_one_system_merge() {
 #[test]
 #[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn a_seed_draws_its_system() {
-    let swept = sim("sweep --seeds 110..140 --ops 4 --recheck 0 --faults none --json", 0);
+    let swept = sim("sweep --seeds 140..170 --ops 4 --recheck 0 --faults none --json", 0);
     for system in ["store", "embedded", "sessions", "nodes"] {
         assert!(swept.contains(&format!("\"{system}\": ")), "{swept}");
     }
