@@ -212,6 +212,15 @@ static RULES: &[Rule] = &[
                 && case.are_equal_without(|said| matches!(said, Said::Error(_)))
         },
     },
+    // A write without the privilege, in a read-only transaction. Orrery checks privileges first.
+    Rule {
+        name: "two-refusals",
+        ends: false,
+        applies: |case| {
+            [case.ours, case.theirs].map(state) == ["42501", "25006"]
+                && case.are_equal_without(|said| matches!(said, Said::Error(_)))
+        },
+    },
     // The plan decides for which rows a condition is evaluated.
     Rule {
         name: "rows-of-a-condition",
@@ -227,14 +236,13 @@ static RULES: &[Rule] = &[
         ends: true,
         applies: |case| state(case.theirs) == "23505" && case.has("UPDATE t") && case.has(" + "),
     },
-    // A schema change checks the deferred constraints of its table.
+    // A rename checks the deferred constraints of its table.
     Rule {
-        name: "deferred-until-a-schema-change",
+        name: "deferred-until-a-rename",
         ends: true,
         applies: |case| {
-            case.has("RENAME TO")
-                && case.has("COMMIT")
-                && [case.ours, case.theirs].iter().all(|answer| state(answer).starts_with("23"))
+            let theirs = state(case.theirs);
+            case.has("RENAME") && state(case.ours).starts_with("23") && (theirs.is_empty() || theirs.starts_with("23"))
         },
     },
     Rule {
@@ -249,6 +257,16 @@ static RULES: &[Rule] = &[
         name: "set-without-a-block",
         ends: false,
         applies: |case| case.has("SET ") && case.are_equal_without(|said| *said == Said::Warning("25P01".into())),
+    },
+    // A second BEGIN that cannot set its modes fails in both, and PostgreSQL warns of it first.
+    Rule {
+        name: "failed-begin-in-a-block",
+        ends: false,
+        applies: |case| {
+            state(case.ours) == "25001"
+                && case.has("BEGIN")
+                && case.are_equal_without(|said| *said == Said::Warning("25001".into()))
+        },
     },
     Rule {
         name: "needs-a-block",
