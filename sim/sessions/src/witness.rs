@@ -186,7 +186,16 @@ static RULES: &[Rule] = &[
         ends: true,
         applies: |case| case.error.starts_with("unrecognized configuration"),
     },
-    Rule { name: "order-of-draws", ends: true, applies: |case| case.has("nextval") && case.has("tree") },
+    Rule {
+        name: "order-of-draws",
+        ends: true,
+        applies: |case| case.has("nextval") && case.has("tree|nextval(\\'serial"),
+    },
+    Rule {
+        name: "internal-error-of-postgres",
+        ends: true,
+        applies: |case| case.error == "unsupported portal strategy",
+    },
     Rule { name: "own-feature", ends: true, applies: |case| case.has("AS OF SYSTEM TIME|orrery_") },
     Rule {
         name: "second-database",
@@ -301,7 +310,21 @@ static RULES: &[Rule] = &[
         name: "cursor-reads-ahead",
         ends: true,
         applies: |case| {
-            state(case.ours) == "22012" && (case.has("FETCH|MOVE") || case.theirs.contains(&Said::Suspended))
+            state(case.ours) == "22012" && (case.has("FETCH|MOVE|WITH HOLD") || case.theirs.contains(&Said::Suspended))
+        },
+    },
+    // An Execute that takes exactly the last rows completes its portal. PostgreSQL notices the end only at the next one.
+    Rule {
+        name: "portal-knows-its-end",
+        ends: true,
+        applies: |case| {
+            case.theirs.contains(&Said::Suspended)
+                && case.ours.len() == case.theirs.len()
+                && case
+                    .ours
+                    .iter()
+                    .zip(case.theirs)
+                    .all(|pair| pair.0 == pair.1 || matches!(pair, (Said::Tag(_), Said::Suspended)))
         },
     },
     // It returns a row that its own transaction has deleted and inserted again.
