@@ -243,7 +243,7 @@ static RULES: &[Rule] = &[
     Rule {
         name: "unique-at-the-end",
         ends: true,
-        applies: |case| state(case.theirs) == "23505" && case.has("UPDATE t") && case.has(" + "),
+        applies: |case| state(case.theirs) == "23505" && case.has("UPDATE t|AS t SET") && case.has(" + | - "),
     },
     // A rename checks the deferred constraints of its table.
     Rule {
