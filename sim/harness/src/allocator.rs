@@ -4,13 +4,17 @@
 //! one, so many allocations miss the processor's first cache. A stack hands out the block that was freed last, which is still there.
 //! It reports each block to [`heap`].
 //!
+//! Huge blocks, such as simulated files, come from the system's allocator. That lets them grow without a copy and gives them back at
+//! once. mimalloc would keep each outgrown copy for a while, and so double the peak of a sweep.
+//!
 //! # Soundness
-//! Each block comes from mimalloc, with the layout of its size class. While it is on a stack, only that thread knows it, and its
+//! The layout of a block decides where it comes from, and where it goes back to.
+//! A small block comes from mimalloc, with the layout of its size class. While it is on a stack, only that thread knows it, and its
 //! first word points to the next block. The smallest class has room for that word. mimalloc lets any thread free any block.
 
 #![expect(unsafe_code, reason = "an allocator, see above")]
 
-use std::alloc::{GlobalAlloc, Layout};
+use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::ptr::{self, NonNull};
 
@@ -22,6 +26,8 @@ const STEP: usize = 16;
 const CLASSES: usize = 64;
 /// A stack keeps at most so many blocks. That is about 2 MB for a thread.
 const MOST_BLOCKS: usize = 64;
+/// From this size on, a block is huge.
+const HUGE: usize = 4 << 20;
 
 pub struct Allocator;
 
@@ -41,6 +47,11 @@ thread_local! {
 fn class_of(layout: Layout) -> Option<usize> {
     let class = layout.size().wrapping_sub(1) / STEP;
     (class < CLASSES && layout.align() <= STEP).then_some(class)
+}
+
+/// The allocator of a block without a class.
+fn source(layout: Layout) -> &'static dyn GlobalAlloc {
+    if layout.size() < HUGE { &MiMalloc } else { &System }
 }
 
 fn layout_of(class: usize) -> Layout {
@@ -89,7 +100,7 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline(never)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         heap::note_allocation(layout.size());
-        let Some(class) = class_of(layout) else { return unsafe { MiMalloc.alloc(layout) } };
+        let Some(class) = class_of(layout) else { return unsafe { source(layout).alloc(layout) } };
         match STACKS.try_with(|stacks| stacks.0[class].pop()) {
             Ok(Some(block)) => block.as_ptr(),
             _ => unsafe { MiMalloc.alloc(layout_of(class)) },
@@ -98,13 +109,13 @@ unsafe impl GlobalAlloc for Allocator {
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         heap::note_allocation(layout.size());
-        unsafe { MiMalloc.alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
+        unsafe { source(layout).alloc_zeroed(class_of(layout).map_or(layout, layout_of)) }
     }
 
     #[inline(never)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         heap::note_release(layout.size());
-        let Some(class) = class_of(layout) else { return unsafe { MiMalloc.dealloc(block, layout) } };
+        let Some(class) = class_of(layout) else { return unsafe { source(layout).dealloc(block, layout) } };
         if STACKS.try_with(|stacks| unsafe { stacks.0[class].push(NonNull::new_unchecked(block)) }) != Ok(true) {
             unsafe { MiMalloc.dealloc(block, layout_of(class)) };
         }
@@ -113,10 +124,10 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn realloc(&self, block: *mut u8, old: Layout, size: usize) -> *mut u8 {
         let new = unsafe { Layout::from_size_align_unchecked(size, old.align()) };
         match (class_of(old), class_of(new)) {
-            (from, to) if from == to => {
+            (from, to) if from == to && (old.size() < HUGE) == (size < HUGE) => {
                 heap::note_release(old.size());
                 heap::note_allocation(size);
-                if from.is_none() { unsafe { MiMalloc.realloc(block, old, size) } } else { block }
+                if from.is_none() { unsafe { source(old).realloc(block, old, size) } } else { block }
             }
             _ => unsafe {
                 let moved = self.alloc(new);
