@@ -18,6 +18,9 @@ use crate::stores::Store;
 /// The sizes of the programs. At the first, 300 uncounted bytes for each row exceed the slack, and at the last 100.
 pub(super) const SIZES: [u32; 3] = [8_000, 8_000, 24_000];
 
+/// The size of a program whose rows have a padding. Its simulated files are in memory, and take 20 times the bytes of its rows.
+pub(super) const MOST_WIDE_ROWS: u32 = 8_000;
+
 /// The size of a program with a loop. Some loops take quadratic time, as they do in PostgreSQL.
 pub(super) const ROUNDS: u32 = 1_500;
 

@@ -77,8 +77,10 @@ impl Scenario {
             let rule = if is_frugal { "bulky" } else { "sized" };
             let (sized, drawn) = SizedProgram::draw(&GRAMMAR, rule, random.draw(), 0);
             let has_loop = drawn.expansions.iter().any(|expansion| expansion.rule == "size_rounds");
+            let is_wide = drawn.expansions.iter().any(|expansion| expansion.rule == "width" && expansion.sql != "0");
             let size = match (is_frugal, has_loop) {
                 (false, _) => size,
+                (true, false) if is_wide => choose(random, &costs::SIZES).min(costs::MOST_WIDE_ROWS),
                 (true, false) => choose(random, &costs::SIZES),
                 (true, true) => costs::ROUNDS,
             };
