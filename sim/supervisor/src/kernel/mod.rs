@@ -7,6 +7,7 @@
 
 pub mod attributes;
 pub mod clock_page;
+pub mod files;
 mod registers;
 mod timer_signal;
 mod tracee;

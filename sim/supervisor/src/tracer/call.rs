@@ -14,6 +14,7 @@ use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::calls::RunningSync;
+use super::descriptors::Descriptor;
 use super::watchdog::Watchdog;
 use super::{Result, unsupported};
 use crate::error::Context;
@@ -37,6 +38,14 @@ pub struct Call {
     pub sync: Option<RunningSync>,
     /// Whether a futex has woken it.
     pub is_woken: bool,
+    /// The result of an operation of System V that another thread's call has completed.
+    pub served: Option<i64>,
+    /// The open file for which it has waited.
+    pub awaited: Option<Descriptor>,
+    /// Whether its descriptor was closed during that wait, so that the kernel can run it no more.
+    pub is_orphan: bool,
+    /// The pending signals when the tracer last looked for those that it cannot foresee.
+    pub seen_signals: u64,
     /// The process for whose lock of a file it waits.
     pub lock_holder: Option<Pid>,
     pub may_have_signal: bool,
@@ -73,7 +82,11 @@ impl Call {
             has_hit_breakpoint: false,
             sync: None,
             is_woken: false,
-            lock_holder: None,
+            served: None,
+ awaited: None,
+ is_orphan: false,
+ seen_signals: 0,
+ lock_holder: None,
             may_have_signal: false,
             moved: 0,
             messages: 0,
@@ -142,9 +155,10 @@ impl Call {
 
     /// Runs a call up to the thread's next stop.
     pub fn start(&mut self, number: Sysno, args: [u64; 6]) -> Result<Status> {
-        if self.last_result.take().is_some() {
-            self.go_back()?;
+        if self.is_orphan && !matches!(number, Sysno::getpid | Sysno::rt_sigsuspend) {
+            return unsupported(format!("{} that goes on after another thread has closed its descriptor", self.number));
         }
+        self.rewind()?;
         let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
         self.is_altered = number.id() as u64 != orig_rax || args != [rdi, rsi, rdx, r10, r8, r9];
         if self.is_altered {
@@ -159,6 +173,11 @@ impl Call {
     pub fn result(&mut self) -> Result<i64> {
         let result = ptrace::read_user(self.tracee.0, (libc::RAX as usize * 8) as _).doing("read a result")?;
         Ok(*self.last_result.insert(result))
+    }
+
+    /// Lets the thread stand before its call again.
+    pub fn rewind(&mut self) -> Result<()> {
+        if self.last_result.take().is_some() { self.go_back() } else { Ok(()) }
     }
 
     /// No handler may run on the way, because the program must see the call fail if a signal comes while it waits.

@@ -28,6 +28,12 @@ impl Descriptor {
         self.status.st_mode & nix::libc::S_IFMT == kind
     }
 
+    /// Whether it is of a kind without inodes of its own, such as `signalfd`.
+    pub fn is_anonymous(&self, kind: &str) -> bool {
+        let name = std::fs::read_link(format!("/proc/self/fd/{}", self.fd.as_raw_fd()));
+        name.is_ok_and(|name| name.as_os_str() == &*format!("anon_inode:[{kind}]"))
+    }
+
     /// Opens a regular file anew for reading. Unlike a copy, that shares neither the program's position nor its lock.
     pub fn reopen(&self) -> Result<File, Error> {
         File::open(format!("/proc/self/fd/{}", self.fd.as_raw_fd())).doing("open a file of the program")

@@ -124,7 +124,7 @@ impl Tracer {
         let job = JobId(first.0);
         self.jobs.insert(
             job,
-            Job { output, ports: BTreeSet::new(), has_signalfd: false, hides_housekeeping: launch.hides_housekeeping },
+            Job { output, ports: BTreeSet::new(), has_signalfd: false, has_signalling_files: false, hides_housekeeping: launch.hides_housekeeping },
         );
         self.add_thread(first, Thread::new(first.0, job, launch.host, launch.key), None)?;
         self.prepare_program(first).map(|()| job)

@@ -31,6 +31,7 @@ impl Thread {
             key,
             children: 0,
             hardware_draws: 0,
+ cpu_time: Default::default(),
             spins: Default::default(),
             policy: Policy::default(),
             priority: super::Priority::default(),
@@ -57,6 +58,7 @@ impl Tracer {
                 tracee.0,
                 Process {
                     limits: Limits::default(),
+ cpu_time: Default::default(),
                     addresses: Addresses::default(),
                     descriptors,
                     slow_vdso,
@@ -91,8 +93,13 @@ impl Tracer {
 
     pub(super) fn spawn(&mut self, call: &mut Call) -> Result<Step> {
         let flags = if call.number == Sysno::clone { call.int(0) } else { 0 };
-        if flags & (libc::CLONE_UNTRACED | libc::CLONE_NEWUSER) != 0 {
-            return unsupported("a child that is not traced, or that has namespaces of its own");
+        if flags & libc::CLONE_UNTRACED != 0 {
+            return unsupported(
+                "a child that is not traced. A sanitizer starts one to search for leaks: set the variable ASAN_OPTIONS=detect_leaks=0",
+            );
+        }
+        if flags & libc::CLONE_NEWUSER != 0 {
+            return unsupported("a child that has namespaces of its own");
         }
         if (flags & libc::CLONE_FILES == 0) != (flags & libc::CLONE_THREAD == 0) {
             return unsupported("processes that share their descriptors, or threads that do not");
@@ -125,7 +132,7 @@ impl Tracer {
         self.prepare_program(call.tracee)?;
         self.process(call.process).addresses = Addresses::default();
         self.process(call.process).descriptors.clear();
-        self.forget_closed_timers();
+        self.follow_timer_files(call.process, |_| true)?;
         self.timers.forget_posix(call.process);
         self.forget_aio(call.process);
         self.release(call.tracee);
@@ -135,17 +142,36 @@ impl Tracer {
     pub(super) fn exit(&mut self, call: &mut Call) -> Result<Step> {
         let is_all = call.number == Sysno::exit_group || self.further_threads(call.process).is_empty();
         if !is_all && call.tracee.0 == call.process {
-            return unsupported("a first thread that ends before the others");
+            return self.retire(call);
         }
+        call.rewind()?;
         call.tracee.resume(0).doing("end a thread")?;
         if is_all {
             self.reap(call.process)?;
         } else {
             self.reap_thread(call.tracee)?;
             self.wake_changed_futexes();
+            self.thread(Tracee(call.process)).wait.take_if(|wait| matches!(wait.until, Until::Alone));
             self.reap_killed()?;
         }
         Ok(Step::Ended)
+    }
+
+    /// For a first thread that ends before the others. As a zombie, it would cut the tracer off from the files of its process. So it
+    /// only tells its joiner that it has ended, takes no more signals, and really ends when it is alone.
+    fn retire(&mut self, call: &mut Call) -> Result<Step> {
+        if !call.has_waited {
+            let joiner = call.with_scratch([0; 8], |call, address| {
+                call.run_as(Sysno::prctl, [libc::PR_GET_TID_ADDRESS as u64, address, 0, 0, 0, 0])?;
+                Ok(call.tracee.read_words::<1>(address)?[0] as i64)
+            })?;
+            if joiner != 0 {
+                call.tracee.write(joiner as u64, &[0; 4])?;
+            }
+            call.tracee.replace_mask(u64::MAX).doing("block signals")?;
+            self.wake_changed_futexes();
+        }
+        Ok(Step::Park(Wait { until: Until::Alone, deadline: None }))
     }
 
     fn release(&mut self, tracee: Tracee) {
@@ -184,7 +210,8 @@ impl Tracer {
         if process == job.0 {
             self.notices.push_back(Notice::Exited { job, exit });
         }
-        self.processes.remove(&process);
+        self.ended.extend(self.processes.remove(&process).map(|ended| (process, ended.cpu_time)));
+        self.follow_timer_files(process, |_| true)?;
         self.forget_aio(process);
         self.timers.forget(process);
         self.reap_killed()?;

@@ -70,7 +70,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 pub use self::activity::Activity;
 use self::addresses::Addresses;
 use self::call::Call;
-use self::calls::{Aio, Inodes, Policy, Sockets, Timers, UPTIME};
+use self::calls::{Aio, CpuTime, Inodes, ObjectTimes, Policy, Sockets, Timers, UPTIME};
 pub use self::calls::{Limits, treatments};
 pub use self::congestion::Congestion;
 use self::descriptors::DescriptorCache;
@@ -145,8 +145,9 @@ pub struct Tracer {
     preempts: bool,
     lags: Option<Lags>,
     timers: Timers,
-    /// The CPU time that spinning threads have used up to reach their timers.
-    spin_time: Duration,
+    /// What the processes that have ended had used.
+    ended: BTreeMap<Pid, CpuTime>,
+    object_times: ObjectTimes,
     sockets: Sockets,
     network: Network,
     aio: Aio,
@@ -192,11 +193,14 @@ struct Job {
     /// The TCP ports on which it has listened, and the UDP ports that it has bound.
     ports: BTreeSet<u16>,
     has_signalfd: bool,
+    /// Whether it has asked for signals such as SIGIO, which no call announces.
+    has_signalling_files: bool,
     hides_housekeeping: bool,
 }
 
 struct Process {
     limits: Limits,
+    cpu_time: CpuTime,
     addresses: Addresses,
     descriptors: DescriptorCache,
     /// The address of its vDSO, until the program first reads the clock.
@@ -213,6 +217,7 @@ struct Thread {
     children: u64,
     /// How many random numbers it has taken from the processor.
     hardware_draws: u64,
+    cpu_time: Duration,
     spins: SpinHistory,
     policy: Policy,
     priority: Priority,
@@ -324,7 +329,8 @@ impl Tracer {
             preempts: false,
             lags: None,
             timers: Timers::default(),
-            spin_time: Duration::ZERO,
+            ended: BTreeMap::new(),
+ object_times: ObjectTimes::default(),
             sockets: Sockets::default(),
             network: Network::new(settings.latency)?,
             aio: Aio::default(),
@@ -433,6 +439,7 @@ impl Tracer {
             }
         };
         self.film.add(self.time, format_args!("{call} = {}", call::Shown(call.number, result)));
+        self.charge(tracee, Duration::from_micros(1));
         self.watch_fallbacks(&call, result);
         self.watch_storage(&call, result);
         self.note_opened(&call, result);
@@ -460,6 +467,7 @@ impl Tracer {
             let reads = if hides_housekeeping { 0 } else { self.clock_page.reads() };
             self.counts.clock_reads += reads;
             self.time += Duration::from_micros(reads);
+            self.charge(tracee, Duration::from_micros(reads));
             let Some(status) = status else { return Ok(()) };
             signal = match status {
                 Status::BeforeCall => {

@@ -9,25 +9,29 @@
 //! the outbox of its end until it is due. Segments never overtake each other, and none is lost: one that meets a partition or a
 //! host without power is sent again later. An end with a full outbox stops reading, so that the writer has to wait.
 //!
+//! While the outbox has room, the bytes of a write go there directly. Taking them out of the program's socket would give an
+//! edge-triggered `epoll` an event that Linux does not give.
+//!
 //! A Unix socket connects at once. So that `connect` can take time, the tracer fills the client's socket until it is no longer
 //! writable, and takes the filler out when the server's answer arrives.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddrV4;
-use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::PollFlags;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
 use nix::sys::socket::{self, AddressFamily, Backlog, MsgFlags, Shutdown, SockFlag, SockType, UnixAddr, sockopt};
 use sim_hardware::draw::{Dice, Draw as _, below, chance};
 
 use super::calls::Datagrams;
 use super::host::{HostId, up_to};
-use super::{Result, Topic, Tracer};
+use super::{Result, Topic, Tracer, unsupported};
 use crate::error::{Context, Error};
+use crate::kernel::files::is_ready;
 
 /// The send buffer of each socket. Linux doubles it, and calls a socket writable while at most a quarter is used.
 pub const BUFFER: usize = 64 << 10;
@@ -113,6 +117,8 @@ enum Segment {
     Syn,
     SynAck,
     Bytes(Vec<u8>),
+    /// The last byte of a write with `MSG_OOB`.
+    Urgent(u8),
     Fin,
     Reset,
 }
@@ -154,11 +160,7 @@ impl End {
     /// For a program that reads no more. Its socket hangs up when it writes no more either.
     fn can_send(&self) -> bool {
         let State::Open(socket) = &self.state else { return false };
-        // The timer of the watchdog interrupts only a poll that has found nothing.
-        matches!(
-            poll(&mut [PollFd::new(socket.as_fd(), PollFlags::empty())], PollTimeout::ZERO),
-            Ok(0) | Err(Errno::EINTR)
-        )
+        is_ready(socket, PollFlags::empty()) == Ok(false)
     }
 
     fn discard(&mut self) {
@@ -171,8 +173,9 @@ impl End {
     fn receive_reset(&mut self) {
         match self.state {
             State::Connecting(_) => self.error = Some(Errno::ECONNREFUSED),
-            // After a FIN, reads keep finding the end of the stream, and writes fail with EPIPE.
             State::Open(_) if !self.has_got_fin => self.error = Some(Errno::ECONNRESET),
+            // After a FIN, reads keep finding the end of the stream.
+            State::Open(_) if !self.has_sent_fin => self.error = Some(Errno::EPIPE),
             _ => {}
         }
         self.discard();
@@ -227,6 +230,15 @@ impl Network {
 
     pub fn is_open(&self, id: EndId) -> bool {
         matches!(self.ends[id.0].state, State::Open(_))
+    }
+
+    /// Whether its program may still write.
+    pub fn can_send(&self, id: EndId) -> bool {
+        self.is_open(id) && !self.ends[id.0].has_sent_fin
+    }
+
+    pub fn error(&self, id: EndId) -> Option<Errno> {
+        self.ends[id.0].error
     }
 
     pub fn take_error(&mut self, id: EndId) -> Option<Errno> {
@@ -331,6 +343,23 @@ impl Tracer {
         self.send(id, Segment::Bytes(bytes));
     }
 
+    /// Whether so many bytes can go into the outbox now, without overtaking any.
+    pub(super) fn has_room(&mut self, id: EndId, len: usize) -> Result<bool> {
+        self.collect(id)?;
+        Ok(self.network.can_send(id) && self.end(id).queued + len <= WINDOW)
+    }
+
+    pub(super) fn send_directly(&mut self, id: EndId, mut bytes: Vec<u8>, is_urgent: bool) {
+        let urgent = bytes.pop_if(|_| is_urgent);
+        if !bytes.is_empty() {
+            self.send_bytes(id, bytes);
+        }
+        if let Some(byte) = urgent {
+            self.end(id).queued += 1;
+            self.send(id, Segment::Urgent(byte));
+        }
+    }
+
     fn abort(&mut self, id: EndId) {
         self.end(id).state = State::Closed;
         self.end(id).time_wait_until = None;
@@ -377,6 +406,9 @@ impl Tracer {
             if event.events().contains(EpollFlags::EPOLLHUP) {
                 if self.network.is_connecting(id) {
                     self.forget_connection(id);
+                } else if self.network.is_open(id) && event.events().contains(EpollFlags::EPOLLERR) && self.end(id).has_sent_fin {
+                    // After its `shutdown`, the program has closed its socket with unread bytes.
+                    self.abort(id);
                 } else if self.end(id).has_sent_fin {
                     self.end(id).state = State::Closed;
                 }
@@ -432,7 +464,8 @@ impl Tracer {
         match segment {
             Segment::Syn => {}
             Segment::SynAck => self.receive_syn_ack(peer)?,
-            Segment::Bytes(bytes) => return self.deliver_bytes(id, bytes),
+            Segment::Bytes(bytes) => return self.deliver_bytes(id, bytes, false),
+            Segment::Urgent(byte) => return self.deliver_bytes(id, vec![byte], true),
             Segment::Fin => {
                 self.end(peer).has_got_fin = true;
                 if let State::Open(socket) = &self.end(peer).state {
@@ -445,9 +478,10 @@ impl Tracer {
         Ok(())
     }
 
-    fn deliver_bytes(&mut self, id: EndId, mut bytes: Vec<u8>) -> Result<()> {
+    fn deliver_bytes(&mut self, id: EndId, mut bytes: Vec<u8>, is_urgent: bool) -> Result<()> {
+        let flags = if is_urgent { AT_ONCE | MsgFlags::MSG_OOB } else { AT_ONCE };
         let sent = match &self.end(id.peer()).state {
-            State::Open(socket) => socket::send(socket.as_raw_fd(), &bytes, AT_ONCE),
+            State::Open(socket) => socket::send(socket.as_raw_fd(), &bytes, flags),
             _ => Err(Errno::EPIPE),
         };
         let count = match sent {
@@ -457,6 +491,7 @@ impl Tracer {
                 bytes.len()
             }
             Err(Errno::EAGAIN) => 0,
+            Err(Errno::EOPNOTSUPP) => return unsupported("urgent data of TCP on a kernel without CONFIG_AF_UNIX_OOB"),
             // The program has shut down only its reading, and may still answer.
             Err(Errno::EPIPE) if self.end(id.peer()).can_send() => bytes.len(),
             Err(Errno::EPIPE | Errno::ECONNRESET) => {
@@ -473,7 +508,8 @@ impl Tracer {
         let was_full = end.queued >= WINDOW;
         end.queued -= count;
         if count < bytes.len() {
-            end.outbox.push_front((self.time, Segment::Bytes(bytes.split_off(count))));
+            let rest = if is_urgent { Segment::Urgent(bytes[0]) } else { Segment::Bytes(bytes.split_off(count)) };
+            end.outbox.push_front((self.time, rest));
         }
         // Otherwise the outbox waits until `epoll` reports room.
         if count > 0 {

@@ -19,6 +19,7 @@ use super::calls::Futex;
 use super::{Result, Settings, Thread, Topic, Tracer};
 use crate::error::Context;
 use crate::kernel::Tracee;
+use crate::kernel::files::{is_ready, unread_bytes};
 
 /// What a parked thread waits for. It then attempts its call again, and may be parked again.
 pub struct Wait {
@@ -31,7 +32,11 @@ pub enum Until {
     Signal,
     /// One of these copies of its descriptors is ready.
     Ready(Vec<(Rc<OwnedFd>, PollFlags)>),
+    /// This socket has more than so many unread bytes, or will get no more.
+    MoreBytes(Rc<OwnedFd>, u64),
     Woken(Futex),
+    /// The other threads of its process have ended.
+    Alone,
     /// A process has ended, or may have given up a lock.
     Released,
     /// An asynchronous request has completed in the context with this address.
@@ -201,6 +206,15 @@ impl Tracer {
 
     /// Asks the kernel about the descriptors of all parked threads at once.
     fn wake_ready(&mut self) -> Result<()> {
+        self.announce_unforeseen_signals()?;
+        for thread in self.threads.values_mut() {
+            if let Some(Wait { until: Until::MoreBytes(socket, count), .. }) = &thread.wait
+                && (unread_bytes(socket).doing("look into a socket")? != *count
+                    || is_ready(socket, PollFlags::from_bits_retain(nix::libc::POLLRDHUP)).doing("poll a socket")?)
+            {
+                thread.wait = None;
+            }
+        }
         let (mut owners, mut descriptors) = (Vec::new(), Vec::new());
         // A `signalfd` is ready only for its own process. If the tracer asked first, `epoll` would forget its event.
         for (tracee, thread) in self.threads.iter().filter(|(_, thread)| !thread.may_have_signal) {

@@ -8,6 +8,7 @@ use sim_hardware::draw::below;
 use syscalls::Sysno;
 
 use super::call::Call;
+use super::calls::SIGINFO;
 use super::frames::pad_frame;
 use super::schedule::{Until, Wait};
 use super::{Result, Step, Topic, Tracer, failure, unsupported};
@@ -87,6 +88,24 @@ impl Tracer {
         }))
     }
 
+    /// The kernel sends SIGIO and its like when something happens to a file. So the tracer looks at the parked threads of the few jobs
+    /// that have asked for them.
+    pub(super) fn announce_unforeseen_signals(&mut self) -> Result<()> {
+        if self.jobs.values().all(|job| !job.has_signalling_files) {
+            return Ok(());
+        }
+        let mut signalled = Vec::new();
+        for thread in self.threads.values_mut().filter(|it| it.wait.is_some() && self.jobs[&it.job].has_signalling_files) {
+            let Some(call) = &mut thread.call else { continue };
+            let pending = Sets::of(call.tracee)?.pending;
+            if pending & !std::mem::replace(&mut call.seen_signals, pending) != 0 {
+                signalled.push(thread.key);
+            }
+        }
+        self.announce_signal(|thread| signalled.contains(&thread.key));
+        Ok(())
+    }
+
     pub(super) fn pause(&mut self, call: &mut Call) -> Result<Step> {
         let mask = if call.number == Sysno::pause { 0 } else { call.args[0] };
         self.park(call, Wait { until: Until::Signal, deadline: None }, Interruption::FailsUnder(mask), 0)
@@ -98,7 +117,12 @@ impl Tracer {
             nothing if nothing == failure(Errno::EAGAIN) => {
                 self.park(call, Wait { until: Until::Signal, deadline }, Interruption::Fails, nothing)
             }
-            result => Ok(Step::Answer(result)),
+            result => {
+                if result == i64::from(SIGCHLD) && call.args[1] != 0 {
+                    self.disguise_signal_at(call.tracee, call.args[1], &SIGINFO)?;
+                }
+                Ok(Step::Answer(result))
+            }
         }
     }
 
@@ -154,6 +178,9 @@ impl Tracer {
             // The stack had no room for the frame.
             Status::Signal(fault) => return self.before_signal(tracee, fault),
             status => return unsupported(format!("a thread that was stopped from outside: {status:?}")),
+        }
+        if signal == SIGCHLD {
+            self.disguise_handled_signal(tracee)?;
         }
         self.leave_generated_code(tracee).map(|()| Some(0))
     }

@@ -135,7 +135,7 @@ impl Tracer {
             return Err(spins(tracee));
         }
         let rest = if cycle.rests.len() > 1 { waited.max(FIRST_REST) } else { PATIENCE };
-        let until_timer = self.spin_until_timer(self.threads[&tracee].process, rest);
+        let until_timer = self.spin_until_timer(tracee, rest);
         self.park_between_calls(tracee, until_timer.unwrap_or(rest));
         Ok(super::watchdog::hurry()?)
     }

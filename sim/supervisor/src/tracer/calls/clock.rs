@@ -69,20 +69,19 @@ impl Tracer {
         }
     }
 
-    /// All threads and processes seem to have used a microsecond for each call and each read of the clock in the run.
-    pub(super) fn cpu_time(&self) -> Duration {
-        Duration::from_micros(self.film.calls + self.counts.clock_reads) + self.spin_time
-    }
-
-    fn time_of(&self, clock: i32) -> Result<Duration> {
-        Ok(if counts_cpu_time(clock) { self.cpu_time() } else { self.origin(clock)? + self.now() })
+    /// What the clock shows that is the first argument of a call.
+    fn time_of(&self, call: &Call) -> Result<Duration> {
+        match call.int(0) {
+            clock if counts_cpu_time(clock) => self.cpu_clock(call.tracee, clock),
+            clock => Ok(self.origin(clock)? + self.now()),
+        }
     }
 
     /// The wall clock claims to be in step with its time server, even after a jump. The user of a run may not adjust it.
     pub(super) fn clock_status(&mut self, call: &mut Call) -> Result<Step> {
         let has_clock = call.number == Sysno::clock_adjtime;
         if has_clock && call.int(0) != libc::CLOCK_REALTIME {
-            return self.time_of(call.int(0)).and(Err(Errno::EOPNOTSUPP.into()));
+            return self.time_of(call).and(Err(Errno::EOPNOTSUPP.into()));
         }
         let address = call.args[usize::from(has_clock)];
         let modes = call.tracee.read_u32(address)?;
@@ -111,8 +110,8 @@ impl Tracer {
         self.share_clock(call)?;
         let (tracee, [first, second, ..], date) = (call.tracee, call.args, self.date());
         match call.number {
-            Sysno::clock_gettime => tracee.write_words(second, Unit::Nanos.encode(self.time_of(call.int(0))?))?,
-            Sysno::clock_getres => tracee.write_words(second, self.time_of(call.int(0)).map(|_| [0, 1])?)?,
+            Sysno::clock_gettime => tracee.write_words(second, Unit::Nanos.encode(self.time_of(call)?))?,
+            Sysno::clock_getres => tracee.write_words(second, self.time_of(call).map(|_| [0, 1])?)?,
             Sysno::gettimeofday => {
                 tracee.write_words(first, Unit::Micros.encode(date)).and(tracee.write_words(second, [0]))?;
             }

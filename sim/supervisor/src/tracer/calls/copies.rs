@@ -1,13 +1,12 @@
 //! `sendfile`, `splice` and `copy_file_range`. The kernel moves the bytes, and each side counts as a read or a write of its own,
 //! with the same waits and faults.
 
-use std::os::fd::AsFd as _;
 use std::os::unix::fs::FileExt as _;
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{self, S_IFCHR, S_IFIFO, S_IFREG, S_IFSOCK};
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::poll::PollFlags;
 use nix::sys::socket::{SockType, getsockopt, sockopt};
 use syscalls::Sysno;
 
@@ -15,6 +14,7 @@ use super::Descriptor;
 use super::file_io::{Access, Direction};
 use super::transfer::Buffers;
 use crate::error::Context;
+use crate::kernel::files::is_ready;
 use crate::run::DiskCall;
 use crate::tracer::{Call, Halt, Result, Step, Topic, Tracer, failure, unsupported};
 
@@ -35,13 +35,6 @@ fn len_position(call: &Call) -> usize {
 fn blocks(call: &Call, file: &Descriptor) -> Result<bool> {
     let spares_pipes = call.number == Sysno::splice && call.args[5] as u32 & libc::SPLICE_F_NONBLOCK != 0;
     Ok(!(file.flags()?.contains(OFlag::O_NONBLOCK) || spares_pipes && file.is(S_IFIFO)))
-}
-
-fn is_readable(file: &Descriptor) -> Result<bool> {
-    match poll(&mut [PollFd::new(file.fd.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) {
-        Err(Errno::EINTR) => Ok(false),
-        ready => Ok(ready.doing("poll a descriptor of the program")? > 0),
-    }
 }
 
 impl Tracer {
@@ -85,7 +78,7 @@ impl Tracer {
                 Err(Halt::Errno(_)) if call.moved > 0 => 0,
                 part => part?.unwrap_or(read.len),
             };
-        } else if len > 0 && !is_readable(&source.file)? {
+        } else if len > 0 && !is_ready(&source.file.fd, PollFlags::POLLIN).doing("poll a descriptor of the program")? {
             if !blocks(call, &source.file)? {
                 return Ok(Step::Answer(AGAIN));
             }

@@ -136,6 +136,8 @@ impl Tracer {
     pub(super) fn finish_datagram(&mut self, file: &Descriptor) -> Result<()> {
         let own = self.sockets.known(file);
         let Some((to, bytes)) = own.unfinished.take_if(|_| !own.options.is_corked()) else { return Ok(()) };
+        // In Linux, each datagram that leaves wakes those who wait for room. Setting the size of the buffer does that too.
+        socket::setsockopt(&file.fd, sockopt::SndBuf, &(socket::getsockopt(&file.fd, sockopt::SndBuf)? / 2))?;
         let (bound, route) = (self.ensure_bound(file)?, [self.host, self.host_of(to)]);
         self.send_packet(Packet { route, addresses: [self.source(bound, to), to], content: Content::Datagram(bytes) })
     }
@@ -184,13 +186,15 @@ impl Tracer {
 
     fn receive_packet(&mut self, packet: Packet) -> Result<()> {
         let Packet { route: [sender, host], addresses: [from, to], content } = packet;
-        let real = self.receiver(host, Protocol::Udp, [from, to])?.map(|(_, socket)| {
+        let real = self.receiver(host, Protocol::Udp, [from, to])?.map(|(inode, socket)| {
             // `connect` has tied the real socket to the first address of the loopback device.
             let ip = if socket.role == Role::Unconnected { *to.ip() } else { Ipv4Addr::LOCALHOST };
-            SocketAddrV4::new(ip, socket.real_port)
+            (inode, SocketAddrV4::new(ip, socket.real_port))
         });
         match (content, real) {
-            (Content::Datagram(bytes), Some(real)) => {
+            (Content::Datagram(bytes), Some((inode, real))) => {
+                let clock = self.hosts[host].clock;
+                self.sockets.note_arrival(inode, clock.epoch() + clock.steady(self.time));
                 if sender != host {
                     self.counts.bytes += bytes.len() as u64;
                     self.report_delivery([sender, host], bytes.len());
@@ -202,7 +206,7 @@ impl Tracer {
                 addresses: [to, from],
                 content: Content::PortUnreachable,
             }),
-            (Content::PortUnreachable, Some(real)) => {
+            (Content::PortUnreachable, Some((_, real))) => {
                 Ok(inject(&refusal_packet([from, real]), real).doing("refuse a datagram")?)
             }
             (Content::PortUnreachable, None) => Ok(()),

@@ -125,6 +125,7 @@ impl Tracer {
         let access = Access::new(file, Direction::Read, call.offset(), buffers.len(), call.options())?;
         access.check_alignment(&buffers)?;
         self.await_disk(call, file.status.st_dev, &[DiskCall::Read])?;
+        self.inodes.note_read(&file.status, self.date());
         Ok(Step::Answer(match self.cut_short(&access, &mut self.dice(Topic::FailingDisk, call.tracee))? {
             Some(len) => access.perform(call.tracee, &buffers, len)?.len() as i64,
             None => call.run()?,

@@ -1,7 +1,6 @@
 //! Calls that change names, lengths, dates and attributes. The kernel runs them, and the mirror learns what they have done.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc::{self, FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_ZERO_RANGE};
@@ -70,7 +69,6 @@ impl Tracer {
     fn run_on_names(&mut self, call: &mut Call, paths: &[PathBuf]) -> Result<i64> {
         for directory in paths.iter().filter_map(|path| stat(path.parent()?).ok()) {
             self.await_disk(call, directory.st_dev, &[DiskCall::Name])?;
-            self.inodes.touch(&directory, self.date());
         }
         if let [sources @ .., new] = paths
             && !matches!(call.number, Sysno::rmdir | Sysno::unlink | Sysno::unlinkat)
@@ -78,6 +76,36 @@ impl Tracer {
         {
             self.inject_creation(call, new)?;
         }
+        let named: Vec<_> = paths.iter().map(|path| lstat(path).ok()).collect();
+        let result = self.run_with_mirror(call, paths)?;
+        if result >= 0 {
+            self.touch_names(paths, &named);
+        }
+        Ok(result)
+    }
+
+    /// `named` is what each path has named before.
+    fn touch_names(&mut self, paths: &[PathBuf], named: &[Option<FileStat>]) {
+        let date = self.date();
+        for (path, old) in paths.iter().zip(named) {
+            let new = lstat(path).ok();
+            if old.map(|file| file.st_ino) == new.map(|file| file.st_ino) {
+                continue;
+            }
+            if let Some(Ok(directory)) = path.parent().map(stat) {
+                self.inodes.touch(&directory, date);
+            }
+            // With two paths, the file has only got another name.
+            if let (Some(created), 1) = (&new, paths.len()) {
+                self.inodes.touch(created, date);
+            }
+            for file in old.iter().chain(&new) {
+                self.inodes.touch_status(file, date);
+            }
+        }
+    }
+
+    fn run_with_mirror(&mut self, call: &mut Call, paths: &[PathBuf]) -> Result<i64> {
         let Some(mirror) = self.mirror() else { return call.run() };
         let before: Vec<_> = paths.iter().filter_map(|path| Some((path, mirror.slot(path)?, node(path)))).collect();
         let result = call.run()?;
@@ -131,17 +159,42 @@ impl Tracer {
         let (result, has_flags) = (call.run()?, call.number == Sysno::utimensat);
         let file = if has_flags && call.int(3) & libc::AT_SYMLINK_NOFOLLOW != 0 { lstat(&path) } else { stat(&path) };
         if let (0, Ok(file)) = (result, file) {
-            // The last word of the two times can stand for the present, or for no change.
-            let wish = match times {
-                0 => libc::UTIME_NOW,
-                _ if has_flags => call.tracee.read_words::<4>(times)?[3] as i64,
-                _ => 0,
+            // The nanoseconds of each time can stand for the present, or for no change.
+            let [_, for_access, _, for_modification] = match times {
+                0 => [libc::UTIME_NOW as u64; 4],
+                _ if has_flags => call.tracee.read_words(times)?,
+                _ => [0; 4],
             };
-            match wish {
-                libc::UTIME_OMIT => {}
-                libc::UTIME_NOW => self.inodes.touch(&file, self.date()),
-                _ => self.inodes.touch(&file, Duration::new(file.st_mtime.max(0) as u64, file.st_mtime_nsec as u32)),
+            if [for_access, for_modification] != [libc::UTIME_OMIT as u64; 2] {
+                let own = self.inodes.touch_status(&file, self.date());
+                let now = own.changed;
+                for (time, wish, set) in [
+                    (&mut own.accessed, for_access, [file.st_atime, file.st_atime_nsec]),
+                    (&mut own.modified, for_modification, [file.st_mtime, file.st_mtime_nsec]),
+                ] {
+                    match wish as i64 {
+                        libc::UTIME_OMIT => {}
+                        libc::UTIME_NOW => *time = now,
+                        _ => *time = set.map(i64::cast_unsigned),
+                    }
+                }
             }
+        }
+        Ok(Step::Answer(result))
+    }
+
+    /// The calls of the families `chmod` and `chown`.
+    pub(super) fn change_rights(&mut self, call: &mut Call) -> Result<Step> {
+        let path = match call.number {
+            Sysno::fchmod | Sysno::fchown => reach_descriptor(call),
+            Sysno::fchmodat | Sysno::fchownat => reach(call, (Some(0), 1))?,
+            _ => reach(call, (None, 0))?,
+        };
+        let means_link =
+            call.number == Sysno::lchown || call.number == Sysno::fchownat && call.int(4) == libc::AT_SYMLINK_NOFOLLOW;
+        let result = call.run()?;
+        if let (0, Ok(file)) = (result, if means_link { lstat(&path) } else { stat(&path) }) {
+            self.inodes.touch_status(&file, self.date());
         }
         Ok(Step::Answer(result))
     }
@@ -154,6 +207,9 @@ impl Tracer {
         let Ok(file) = stat(&path) else { return call.run().map(Step::Answer) };
         self.await_disk(call, file.st_dev, &[DiskCall::Name])?;
         let result = call.run()?;
+        if result == 0 {
+            self.inodes.touch_status(&file, self.date());
+        }
         if let Some(mirror) = self.mirror_of(file.st_dev) {
             mirror.record_attributes(file.st_ino, &path)?;
         }

@@ -5,7 +5,7 @@
 use nix::errno::Errno;
 use syscalls::Sysno;
 
-use super::clock::{UPTIME, Unit};
+use super::clock::UPTIME;
 use crate::tracer::{Call, Result, Step, Tracer};
 
 /// The bytes of memory of the machine, of which half are free, and those that each process seems to use.
@@ -13,14 +13,6 @@ pub const MEMORY: u64 = 8 << 30;
 pub const RESIDENT: u64 = 16 << 20;
 
 impl Tracer {
-    /// A `struct rusage`.
-    pub(super) fn usage(&self) -> [u64; 18] {
-        let mut words = [0; 18];
-        [words[0], words[1]] = Unit::Micros.encode(self.cpu_time());
-        words[4] = RESIDENT >> 10;
-        words
-    }
-
     pub(super) fn random(&mut self, call: &mut Call) -> Result<Step> {
         let len = call.args[1].min(32 << 20);
         call.tracee.write(call.args[0], &self.random_bytes(call.tracee, len as usize))?;
@@ -38,13 +30,9 @@ impl Tracer {
             Sysno::sysinfo => {
                 (tracee.write_words(first, [uptime.as_secs(), 0, 0, 0, MEMORY, MEMORY / 2, 0, 0, 0, 0, 1, 0, 0, 1]), 0)
             }
-            Sysno::getrusage => (tracee.write_words(second, self.usage()), 0),
-            Sysno::times => {
-                (tracee.write_words(first, [self.cpu_time().as_millis() as u64 / 10, 0, 0, 0]), uptime.as_millis() / 10)
-            }
             // The seed alone schedules.
             _ => (Ok(()), 0),
         };
-        Ok(written.map(|()| Step::Answer(result as i64))?)
+        Ok(written.map(|()| Step::Answer(result))?)
     }
 }

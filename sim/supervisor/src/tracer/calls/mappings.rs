@@ -12,6 +12,9 @@ impl Tracer {
         let address = call.run()?;
         if address >= 0 && call.int(3) & (libc::MAP_SHARED | libc::MAP_ANONYMOUS) == libc::MAP_SHARED {
             let file = self.descriptor(call, call.int(4))?;
+            if file.is(libc::S_IFREG) && file.status.st_nlink > 0 && file.flags()?.contains(OFlag::O_RDWR) {
+                self.inodes.note_mapping(&file.status, file.reopen()?, self.date());
+            }
             if let Some(mirror) = self.mirror_of(file.status.st_dev)
                 && file.flags()?.contains(OFlag::O_RDWR)
             {

@@ -2,9 +2,12 @@
 
 mod aio;
 mod clock;
+mod closing;
 mod copies;
+mod cpu_time;
 mod datagrams;
 mod file_io;
+mod file_times;
 mod files;
 mod futex;
 mod identity;
@@ -20,8 +23,11 @@ mod ports;
 mod procfs;
 mod socket_options;
 mod sockets;
+mod stamps;
 mod status;
 mod syncs;
+mod system_v;
+mod timer_files;
 mod timers;
 mod transfer;
 mod waiting;
@@ -33,6 +39,7 @@ use syscalls::Sysno::*;
 
 pub(super) use self::aio::Aio;
 pub(super) use self::clock::{BEGINNING, UPTIME};
+pub(super) use self::cpu_time::{CpuTime, SIGINFO};
 pub(super) use self::datagrams::Datagrams;
 pub(super) use self::futex::Futex;
 pub use self::limits::Limits;
@@ -40,6 +47,7 @@ pub(super) use self::policy::Policy;
 pub(super) use self::ports::Sockets;
 pub(super) use self::status::Inodes;
 pub(super) use self::syncs::RunningSync;
+pub(super) use self::system_v::ObjectTimes;
 pub(super) use self::timers::Timers;
 use super::call::Call;
 use super::descriptors::Descriptor;
@@ -71,11 +79,14 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         clock_gettime | clock_getres | gettimeofday | time => Tracer::read_clock,
         nanosleep | clock_nanosleep => Tracer::sleep,
         alarm | setitimer | getitimer => Tracer::alarm,
-        timerfd_create | timerfd_settime | timerfd_gettime => Tracer::timer_file,
+        timerfd_create => Tracer::create_timer_file,
+ timerfd_settime | timerfd_gettime => Tracer::timer_file,
         timer_create => Tracer::create_posix_timer,
         timer_settime | timer_gettime | timer_getoverrun | timer_delete => Tracer::posix_timer,
         adjtimex | clock_adjtime => Tracer::clock_status,
-        semop | semtimedop | semctl | msgsnd | msgrcv | msgctl => Tracer::system_v,
+        semop | semtimedop | msgsnd | msgrcv => Tracer::use_object,
+ semctl | msgctl | shmctl => Tracer::control_object,
+ shmdt => Tracer::detach_memory,
         futex => Tracer::futex,
 
         clone | fork | vfork => Tracer::spawn,
@@ -92,6 +103,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         select | pselect6 => Tracer::select,
         epoll_wait | epoll_pwait | epoll_pwait2 => Tracer::epoll,
         flock | fcntl => Tracer::lock,
+        ioctl => Tracer::control_device,
         close | close_range | dup2 | dup3 => Tracer::close,
 
         socket => Tracer::socket,
@@ -122,6 +134,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         mincore => Tracer::residency,
         setxattr | lsetxattr | fsetxattr | removexattr | lremovexattr | fremovexattr => Tracer::change_attributes,
         utime | utimes | futimesat | utimensat => Tracer::set_times,
+        chmod | fchmod | fchmodat | chown | lchown | fchown | fchownat => Tracer::change_rights,
         stat | lstat | fstat | newfstatat => Tracer::stat,
         statx => Tracer::statx,
         statfs | fstatfs => Tracer::statfs,
@@ -141,24 +154,22 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | sched_getattr
         | sched_setattr
         | sched_rr_get_interval => Tracer::policy,
-        getcpu | sched_getaffinity | sched_setaffinity | sched_yield | sysinfo | getrusage | times => Tracer::machine,
+        getcpu | sched_getaffinity | sched_setaffinity | sched_yield | sysinfo => Tracer::machine,
+ getrusage | times => Tracer::tell_usage,
 
-        access | chdir | chmod | chown | lchown | readlink | getxattr | lgetxattr | listxattr | llistxattr => {
+        access | chdir | readlink | getxattr | lgetxattr | listxattr | llistxattr => {
             return Some(Treatment::Real(Some(0)));
         }
-        faccessat | faccessat2 | fchmodat | fchownat | readlinkat | inotify_add_watch => {
+        faccessat | faccessat2 | readlinkat | inotify_add_watch => {
             return Some(Treatment::Real(Some(1)));
         }
         dup
         | lseek
-        | ioctl
         | pipe
         | pipe2
         | socketpair
         | getcwd
         | fchdir
-        | fchmod
-        | fchown
         | umask
         | fgetxattr
         | flistxattr
@@ -180,8 +191,6 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | msgget
         | shmget
         | shmat
-        | shmdt
-        | shmctl
         | munmap
         | mlock
         | mlock2
@@ -281,7 +290,13 @@ impl Tracer {
             _ if call.number == mmap && call.maps_private_code() => self.map_code(call),
             Some(Treatment::Imitated(imitate)) => imitate(self, call),
             Some(Treatment::Real(Some(path))) => call.path(path).and_then(|_| call.run()).map(Step::Answer),
-            Some(Treatment::Real(None) | Treatment::Unseen) => call.run().map(Step::Answer),
+            Some(Treatment::Real(None) | Treatment::Unseen) => {
+                let result = call.run()?;
+                if result >= 0 {
+                    self.follow_object(call, result);
+                }
+                Ok(Step::Answer(result))
+            }
             Some(Treatment::Refused) => Err(Errno::ENOSYS.into()),
             None => unsupported(format!("the system call {}", call.number)),
         }
@@ -297,6 +312,6 @@ impl Tracer {
     /// The descriptor that is the first argument. The film gets its number.
     fn first_descriptor(&self, call: &mut Call) -> Result<Descriptor> {
         call.detail = call.int(0).to_string();
-        self.descriptor(call, call.int(0))
+        call.awaited.clone().filter(|_| call.is_orphan).map_or_else(|| self.descriptor(call, call.int(0)), Ok)
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc::{self, SO_REUSEADDR, SO_REUSEPORT};
@@ -56,7 +57,8 @@ pub struct Socket {
     pub address: SocketAddrV4,
     pub role: Role,
     pub options: Options,
-    /// Only UDP uses these three.
+    /// Only UDP uses these four.
+    pub last_arrival: Option<Duration>,
     pub real_port: u16,
     pub is_shut_down: bool,
     /// The recipient and the first bytes of a datagram that `MSG_MORE` or `UDP_CORK` holds back.
@@ -87,6 +89,7 @@ impl Socket {
             address: ANY,
             role: Role::Unconnected,
             options,
+            last_arrival: None,
             real_port: 0,
             is_shut_down: false,
             unfinished: None,
@@ -147,6 +150,14 @@ impl Sockets {
 
     pub(super) fn end(&mut self, file: &Descriptor) -> Option<EndId> {
         self.get(file)?.end()
+    }
+
+    pub(super) fn end_of_inode(&self, inode: Inode) -> Option<EndId> {
+        self.all.get(&inode)?.end()
+    }
+
+    pub(super) fn note_arrival(&mut self, inode: Inode, date: Duration) {
+        self.all.get_mut(&inode).expect("it is a receiver").last_arrival = Some(date);
     }
 
     /// Notes for `accept` which end the Unix socket with this name is.

@@ -9,7 +9,7 @@ use syscalls::Sysno;
 
 use super::ports::{Protocol, Role};
 use crate::tracer::network::{BUFFER, TcpState};
-use crate::tracer::{Call, Result, Step, Tracer};
+use crate::tracer::{Call, Result, Step, Tracer, unsupported};
 
 /// The most bytes in a segment on Linux's loopback device.
 const SEGMENT: i32 = 65483;
@@ -99,8 +99,14 @@ fn new_value(call: &Call, option: (i32, i32), size: usize) -> Result<Vec<u8>> {
 impl Tracer {
     pub(super) fn socket_option(&mut self, call: &mut Call) -> Result<Step> {
         let file = self.first_descriptor(call)?;
-        let Some(own) = self.sockets.get(&file) else { return call.run().map(Step::Answer) };
         let (option, is_query) = ((call.int(1), call.int(2)), call.number == Sysno::getsockopt);
+        if is_query && let Some(value) = self.fixed_option(&file, option) {
+            return tell(call, &value);
+        }
+        if !is_query && option == (SOL_SOCKET, libc::SO_RCVLOWAT) && call.tracee.read_u32(call.args[3])? > 1 {
+            return unsupported("SO_RCVLOWAT above 1");
+        }
+        let Some(own) = self.sockets.get(&file) else { return call.run().map(Step::Answer) };
         match (own.protocol, option) {
             (Protocol::Tcp, (SOL_SOCKET, libc::SO_ERROR)) if is_query && let Some(end) = own.end() => {
                 // This clears the error of the Unix socket.

@@ -119,9 +119,17 @@ impl Tracer {
         if is_public { SocketAddrV4::new(public, bound.port()) } else { specified(bound) }
     }
 
-    /// Fails once after a connection was refused or reset.
+    /// Fails once after a connection was refused or reset. EPIPE is left to the next write, which the kernel lets fail with a signal.
     pub(super) fn check_connection(&mut self, end: EndId) -> Result<()> {
+        if self.network.error(end) == Some(Errno::EPIPE) {
+            return Ok(());
+        }
         self.network.take_error(end).map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Whether the socket with this inode would show POLLERR in Linux. The Unix socket that stands in for it only hangs up.
+    pub(super) fn has_error(&self, inode: u64) -> bool {
+        self.sockets.end_of_inode(inode).is_some_and(|end| self.network.error(end).is_some())
     }
 
     pub(super) fn socket(&mut self, call: &mut Call) -> Result<Step> {
@@ -257,6 +265,12 @@ impl Tracer {
         let file = self.first_descriptor(call)?;
         let listener = self.sockets.get(&file).filter(|own| own.protocol == Protocol::Tcp).cloned();
         if listener.as_ref().is_some_and(|own| own.role != Role::Listener) {
+            return Err(Errno::EINVAL.into());
+        }
+        if let Some(step) = self.await_as_orphan(call, &file, PollFlags::POLLIN)? {
+            return Ok(step);
+        }
+        if call.is_orphan && file.has_stopped_receiving() {
             return Err(Errno::EINVAL.into());
         }
         let (fd, blocks) = file.at_once(|| if listener.is_some() { call.run_with(1, 0) } else { call.run() })?;

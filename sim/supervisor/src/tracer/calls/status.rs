@@ -4,7 +4,8 @@
 //! The files of the machine hide how they were installed: they have one device, one date, one link, and the umask 022.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::libc;
@@ -12,6 +13,7 @@ use nix::sys::stat::{FileStat, makedev, stat};
 use syscalls::Sysno;
 
 use super::clock::{BEGINNING, Unit};
+use super::file_times::{Date, FileId, FileTimes, Times};
 use crate::error::{Context, Error};
 use crate::tracer::{Call, Result, Step, Tracer};
 use crate::view::BEGAN;
@@ -26,7 +28,7 @@ pub struct Inodes {
     devices: BTreeMap<u64, u64>,
     /// For each device that the program sees, by the real device and inode.
     numbers: BTreeMap<u64, BTreeMap<(u64, u64), u64>>,
-    changed: BTreeMap<(u64, u64), Duration>,
+    times: FileTimes,
     /// The real time at which the run began.
     began: [u64; 2],
     /// The real device of `/proc`.
@@ -42,7 +44,7 @@ struct Status {
     links: u64,
     len: u64,
     sectors: u64,
-    modified: [u64; 2],
+    times: Times,
 }
 
 fn change_time(file: &FileStat) -> [u64; 2] {
@@ -51,14 +53,48 @@ fn change_time(file: &FileStat) -> [u64; 2] {
 
 impl Inodes {
     pub fn new() -> std::result::Result<Self, Error> {
-        let (devices, numbers, changed) = Default::default();
+        let (devices, numbers, times) = Default::default();
         let proc = stat("/proc").doing("look at /proc")?.st_dev;
         let began = change_time(&stat(BEGAN).doing("look at /dev")?);
-        Ok(Self { devices, numbers, changed, began, proc })
+        Ok(Self { devices, numbers, times, began, proc })
     }
 
+    /// For a file whose contents have changed.
     pub fn touch(&mut self, file: &FileStat, date: Duration) {
-        self.changed.insert((file.st_dev, file.st_ino), date);
+        self.times.modify((file.st_dev, file.st_ino), Unit::Nanos.encode(date));
+    }
+
+    /// For a file whose rights, links or times have changed. Returns its times.
+    pub fn touch_status(&mut self, file: &FileStat, date: Duration) -> &mut Times {
+        let first = self.first_date(file.st_mode, [file.st_mtime as u64, file.st_mtime_nsec as u64], date);
+        let times = self.times.of((file.st_dev, file.st_ino), first);
+        times.changed = Unit::Nanos.encode(date);
+        times
+    }
+
+    pub fn note_read(&mut self, file: &FileStat, date: Duration) {
+        self.times.read((file.st_dev, file.st_ino), Unit::Nanos.encode(date));
+    }
+
+    /// For a file that has got a shared, writable mapping.
+    pub fn note_mapping(&mut self, status: &FileStat, file: File, date: Duration) {
+        let first = self.first_date(status.st_mode, [status.st_mtime as u64, status.st_mtime_nsec as u64], date);
+        self.times.of((status.st_dev, status.st_ino), first);
+        self.times.watch_mapping((status.st_dev, status.st_ino), file);
+    }
+
+    pub fn note_synced_mapping(&mut self, id: FileId, date: Duration) {
+        self.times.compare_mapped(id, Unit::Nanos.encode(date), true);
+    }
+
+    /// The date of a file that no call has touched yet, by its real time of modification.
+    fn first_date(&self, mode: u32, modified: Date, date: Duration) -> Date {
+        let is_recent = modified >= self.began && modified[0] <= self.began[0] + 24 * 3600;
+        match mode & libc::S_IFMT {
+            libc::S_IFREG if is_recent => Unit::Nanos.encode(date),
+            libc::S_IFREG => MACHINE_DATE,
+            _ => Unit::Nanos.encode(BEGINNING),
+        }
     }
 
     /// No program can set `change_time`.
@@ -69,18 +105,16 @@ impl Inodes {
         }
     }
 
-    fn disguise(&mut self, mut file: Status, change_time: [u64; 2], date: Duration) -> Status {
+    fn disguise(&mut self, mut file: Status, date: Duration) -> Status {
         let (key, kind) = ((file.device, file.inode), file.mode & libc::S_IFMT);
-        let is_of_machine = self.is_of_machine(file.mode, change_time);
+        let is_of_machine = self.is_of_machine(file.mode, file.times.changed);
         (file.device, file.inode) = self.numbers(key, is_of_machine);
-        let is_recent = file.modified >= self.began && file.modified[0] <= self.began[0] + 24 * 3600;
-        file.modified = match kind {
-            libc::S_IFREG if is_of_machine => MACHINE_DATE,
-            libc::S_IFREG if is_recent => Unit::Nanos.encode(*self.changed.entry(key).or_insert(date)),
-            // The program itself has set this time.
-            libc::S_IFREG if self.changed.contains_key(&key) => file.modified,
-            libc::S_IFREG => MACHINE_DATE,
-            _ => Unit::Nanos.encode(self.changed.get(&key).copied().unwrap_or(BEGINNING)),
+        let first = self.first_date(file.mode, file.times.modified, date);
+        self.times.compare_mapped(key, Unit::Nanos.encode(date), false);
+        file.times = match kind {
+            libc::S_IFREG if is_of_machine => Times::all(MACHINE_DATE),
+            _ if is_of_machine => Times::all(first),
+            _ => *self.times.of(key, first),
         };
         if is_of_machine && matches!(kind, libc::S_IFREG | libc::S_IFDIR) {
             file.len = if kind == libc::S_IFDIR { BLOCK } else { file.len };
@@ -122,10 +156,11 @@ impl Tracer {
             let mut words: [u64; 15] = call.tracee.read_words(address)?;
             let [device, inode, links, mode_and_user, _, _, len, _, sectors, ..] = words;
             let (mode, modified) = (mode_and_user as u32, [words[11], words[12]]);
-            let real = Status { device, inode, mode, links, len, sectors, modified };
-            let mut file = self.inodes.disguise(real, [words[13], words[14]], self.date());
-            if file.modified == MACHINE_DATE && path.is_some_and(|path| self.inodes.is_compiled_python(call, &path)) {
-                file.modified = modified;
+            let times = Times { changed: [words[13], words[14]], ..Times::all(modified) };
+            let mut file = self.inodes.disguise(Status { device, inode, mode, links, len, sectors, times }, self.date());
+            let is_compiled = |path: PathBuf| self.inodes.is_compiled_python(call, &path);
+            if file.times.modified == MACHINE_DATE && path.is_some_and(is_compiled) {
+                file.times = Times::all(modified);
             }
             words[..4].copy_from_slice(&[
                 file.device,
@@ -134,7 +169,7 @@ impl Tracer {
                 mode_and_user >> 32 << 32 | u64::from(file.mode),
             ]);
             words[6..9].copy_from_slice(&[file.len, BLOCK, file.sectors]);
-            words[9..].copy_from_slice([file.modified; 3].as_flattened());
+            words[9..].copy_from_slice([file.times.accessed, file.times.modified, file.times.changed].as_flattened());
             call.tracee.write_words(address, words)?;
         }
         Ok(Step::Answer(result))
@@ -157,14 +192,15 @@ impl Tracer {
                 links: links_and_user & low,
                 len,
                 sectors,
-                modified: [words[14], words[15]],
+                times: Times { changed: [words[12], words[13]], ..Times::all([words[14], words[15]]) },
             };
-            let file = self.inodes.disguise(real, [words[12], words[13]], self.date());
+            let file = self.inodes.disguise(real, self.date());
             words[0] = (mask & low) | u64::from(libc::STATX_BTIME) | (BLOCK << 32);
             words[2] = (links_and_user & !low) | file.links;
             words[3] = (group_and_mode & low) | (u64::from(file.mode) << 32);
             words[4..7].copy_from_slice(&[file.inode, file.len, file.sectors]);
-            words[8..16].copy_from_slice([file.modified; 4].as_flattened());
+            let Times { accessed, born, changed, modified } = file.times;
+            words[8..16].copy_from_slice([accessed, born, changed, modified].as_flattened());
             (words[17], words[18]) = (file.device << 32, file.device);
             call.tracee.write_words(call.args[4], words)?;
         }

@@ -51,8 +51,11 @@ impl Tracer {
         let targets = match call.number {
             Sysno::sync => Vec::from_iter(self.mirror().map(|mirror| whole(mirror.device, None))),
             Sysno::msync => {
-                let parts = shared_parts(call.tracee, call.args[0], call.args[1])?.into_iter();
-                let targets = parts.map(|(place, len)| Target {
+                let parts = shared_parts(call.tracee, call.args[0], call.args[1])?;
+                for (place, _) in &parts {
+                    self.inodes.note_synced_mapping((place.device, place.inode), self.date());
+                }
+                let targets = parts.into_iter().map(|(place, len)| Target {
                     device: place.device,
                     inode: Some(place.inode),
                     range: place.offset as usize..((place.offset + len) as usize).next_multiple_of(PAGE),

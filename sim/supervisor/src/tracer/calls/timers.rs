@@ -1,36 +1,34 @@
 //! Timers in virtual time.
 //!
-//! An alarm or a POSIX timer is a signal from the tracer. For a `timerfd`, the program gets an `eventfd`, which reads alike, and
-//! the tracer adds the expirations to its counter.
+//! An alarm or a POSIX timer is a signal from the tracer. The third kind are [timers that are files](super::timer_files).
 
 use std::collections::BTreeMap;
-use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::clock::{Unit, counts_cpu_time};
+use super::timer_files::TimerFile;
 use crate::error::Context;
+use crate::kernel::files::add_ticks;
 use crate::kernel::{TimerSignal, Tracee};
-use crate::tracer::schedule::Until;
 use crate::tracer::{Call, Host, HostId, Result, Step, Tracer, unsupported};
 
 #[derive(Default)]
 pub struct Timers(BTreeMap<Key, Timer>);
 
-type Key = (Pid, Name);
+pub(super) type Key = (Pid, Name);
 
 /// Which timer of a process is meant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Name {
+pub(super) enum Name {
     /// One of the three timers of `setitimer`.
     Alarm(Signal),
-    File(i32),
+    File(u64),
     Posix(i32),
 }
 
@@ -44,6 +42,9 @@ struct Timer {
     clock: i32,
     /// Whether it waits for a date, and so moves when the wall clock jumps.
     has_date: bool,
+    /// The thread that has created it, which a clock of CPU time may mean.
+    creator: Option<Tracee>,
+    file: Option<TimerFile>,
     /// What a POSIX timer sends.
     signal: Option<TimerSignal>,
     /// Until the program takes that signal, the timer rests. The expirations that it misses are its *overruns*.
@@ -125,18 +126,42 @@ impl Timers {
         self.0.retain(|(owner, name), _| *owner != process || !matches!(name, Name::Posix(_)));
     }
 
+    pub(super) fn add_file(&mut self, host: HostId, clock: i32, file: TimerFile) {
+        let serial = self.0.keys().filter_map(|(_, name)| if let Name::File(it) = name { Some(it + 1) } else { None }).max();
+        self.0.insert(Name::of_file(serial.unwrap_or(0)), Timer { file: Some(file), ..Timer::new(host, clock) });
+    }
+
+    pub(super) fn files(&self) -> impl Iterator<Item = (Key, &TimerFile)> {
+        self.0.iter().map_while(|(key, timer)| Some((*key, timer.file.as_ref()?)))
+    }
+
+    pub(super) fn file(&mut self, key: Key) -> &mut TimerFile {
+        self.0.get_mut(&key).and_then(|timer| timer.file.as_mut()).expect("it is the key of a file")
+    }
+
+    pub(super) fn remove(&mut self, key: Key) {
+        self.0.remove(&key);
+    }
+
     fn select(&self, is_meant: impl Fn(Pid, &Timer) -> bool) -> Vec<Key> {
         self.0.iter().filter(|((process, _), timer)| is_meant(*process, timer)).map(|(key, _)| *key).collect()
     }
 }
 
 impl Tracer {
+    /// The present in the time of a timer's deadline. The clock of a thread that has ended stands at zero.
+    fn now_of(&self, process: Pid, timer: &Timer) -> Duration {
+        if !counts_cpu_time(timer.clock) {
+            return self.hosts[timer.host].clock.steady(self.time);
+        }
+        let creator = timer.creator.filter(|_| timer.clock != libc::CLOCK_PROCESS_CPUTIME_ID);
+        self.cpu_clock(creator.unwrap_or(Tracee(process)), timer.clock).unwrap_or_default()
+    }
+
     /// A timer, and the present in the time of its deadline.
     fn timer(&mut self, key: Key) -> Result<(&mut Timer, Duration)> {
-        let cpu_time = self.cpu_time();
-        let timer = self.timers.0.get_mut(&key).ok_or(Errno::EINVAL)?;
-        let now = if counts_cpu_time(timer.clock) { cpu_time } else { self.hosts[timer.host].clock.steady(self.time) };
-        Ok((timer, now))
+        let now = self.now_of(key.0, self.timers.0.get(&key).ok_or(Errno::EINVAL)?);
+        Ok((self.timers.0.get_mut(&key).expect("it was just found"), now))
     }
 
     pub(in crate::tracer) fn fire_timers(&mut self) -> Result<()> {
@@ -155,17 +180,18 @@ impl Tracer {
     /// For a process that is about to run its own code. One that only waits uses no CPU time, and must not be interrupted.
     pub(in crate::tracer) fn fire_cpu_timers(&mut self, running: Pid) -> Result<()> {
         let due = self.timers.select(|process, timer| {
-            process == running && timer.cpu_deadline().is_some_and(|deadline| deadline <= self.cpu_time())
+            process == running && timer.cpu_deadline().is_some_and(|deadline| deadline <= self.now_of(process, timer))
         });
         due.into_iter().try_for_each(|key| self.fire(key))
     }
 
-    /// For a process that spins: uses up the CPU time until its next timer, and returns that time.
-    pub(in crate::tracer) fn spin_until_timer(&mut self, process: Pid, longest: Duration) -> Option<Duration> {
+    /// For a thread that spins: uses up the CPU time until the next timer of its process, and returns that time.
+    pub(in crate::tracer) fn spin_until_timer(&mut self, tracee: Tracee, longest: Duration) -> Option<Duration> {
+        let process = self.threads[&tracee].process;
         let own = self.timers.0.iter().filter(|((owner, _), _)| *owner == process);
-        let left = own.filter_map(|(_, timer)| timer.cpu_deadline()).min()?.saturating_sub(self.cpu_time());
-        let left = left.min(longest);
-        self.spin_time += left;
+        let left = own.filter_map(|(_, timer)| Some(timer.cpu_deadline()?.saturating_sub(self.now_of(process, timer))));
+        let left = left.min()?.min(longest);
+        self.charge(tracee, left);
         Some(left)
     }
 
@@ -173,9 +199,9 @@ impl Tracer {
         let (timer, now) = self.timer(key)?;
         let expirations = timer.take_expirations(now);
         match (name, timer.signal) {
-            (Name::File(fd), _) => {
-                let file = self.processes[&process].descriptors.get(fd);
-                file.and_then(|file| nix::unistd::write(file.fd, &expirations.to_ne_bytes())).doing("fire a timer")?;
+            (Name::File(_), _) => {
+                add_ticks(&self.timers.file(key).copy, expirations)
+                    .needing("virtual timers in a timerfd", "The kernel needs CONFIG_CHECKPOINT_RESTORE")?;
                 self.schedule.is_quiet = false;
                 return Ok(());
             }
@@ -223,13 +249,13 @@ impl Tracer {
         Ok(Step::Answer(0))
     }
 
-    fn tell_timer(&mut self, call: &Call, key: Key) -> Result<()> {
+    pub(super) fn tell_timer(&mut self, call: &Call, key: Key) -> Result<()> {
         let (timer, now) = self.timer(key)?;
         Ok(call.tracee.write_words(call.args[1], timer.encode(Unit::Nanos, now))?)
     }
 
     /// `timer_settime` and `timerfd_settime` have the same arguments.
-    fn set_timer(&mut self, call: &Call, key: Key) -> Result<()> {
+    pub(super) fn set_timer(&mut self, call: &Call, key: Key) -> Result<()> {
         let clock = self.timer(key)?.0.clock;
         let origin = if counts_cpu_time(clock) { Duration::ZERO } else { self.origin(clock)? };
         let (timer, now) = self.timer(key)?;
@@ -258,7 +284,7 @@ impl Tracer {
         let thread = (method == libc::SIGEV_THREAD_ID).then_some(Tracee(Pid::from_raw(thread as i32)));
         let signal =
             (method != libc::SIGEV_NONE).then_some(TimerSignal { process, thread, signal, timer: number, value });
-        self.timers.0.insert((process, Name::Posix(number)), Timer { signal, ..Timer::new(self.host, call.int(0)) });
+        self.timers.0.insert((process, Name::Posix(number)), Timer { signal, creator: Some(call.tracee), ..Timer::new(self.host, call.int(0)) });
         Ok(Step::Answer(0))
     }
 
@@ -274,50 +300,5 @@ impl Tracer {
                 call.run()?
             }
         }))
-    }
-
-    pub(super) fn timer_file(&mut self, call: &mut Call) -> Result<Step> {
-        if call.number == Sysno::timerfd_create {
-            self.origin(call.int(0))?;
-            let timer = Timer::new(self.host, call.int(0));
-            let fd = call.run_as(Sysno::eventfd2, [0, call.args[1], 0, 0, 0, 0])?;
-            self.timers.0.extend((fd >= 0).then_some(((call.process, Name::File(fd as i32)), timer)));
-            return Ok(Step::Answer(fd));
-        }
-        let file = self.first_descriptor(call)?.fd;
-        let key = (call.process, Name::File(call.int(0)));
-        if !self.timers.0.contains_key(&key) {
-            return unsupported("a timerfd that was copied or inherited");
-        }
-        if call.number == Sysno::timerfd_gettime {
-            self.tell_timer(call, key)?;
-        } else {
-            self.set_timer(call, key)?;
-            if poll(&mut [PollFd::new(file.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1) {
-                nix::unistd::read(file, &mut [0; 8]).doing("reset a timer")?;
-            }
-        }
-        Ok(Step::Answer(0))
-    }
-
-    pub(in crate::tracer) fn forget_closed_timers(&mut self) {
-        self.timers.0.retain(|(process, name), _| {
-            !matches!(name, Name::File(fd) if self.processes[process].descriptors.get(*fd).is_err())
-        });
-    }
-
-    /// The end of a descriptor can be that of a timer or of a lock.
-    pub(super) fn close(&mut self, call: &mut Call) -> Result<Step> {
-        call.detail = call.int(0).to_string();
-        self.process(call.process).descriptors.clear();
-        let result = call.run()?;
-        match call.number {
-            Sysno::close => drop(self.timers.0.remove(&(call.process, Name::File(call.int(0))))),
-            Sysno::close_range => self.forget_closed_timers(),
-            _ => drop(self.timers.0.remove(&(call.process, Name::File(result as i32)))),
-        }
-        self.wake(|until| matches!(until, Until::Released));
-        self.notice_hangups(call)?;
-        Ok(Step::Answer(result))
     }
 }

@@ -4,6 +4,7 @@
 //! attempt. A blocking write must write everything, so further attempts write the rest.
 
 use std::fmt::Write as _;
+use std::mem::offset_of;
 use std::os::fd::AsRawFd as _;
 use std::time::Duration;
 
@@ -13,17 +14,19 @@ use nix::libc::{self, S_IFCHR, S_IFREG, S_IFSOCK};
 use nix::poll::PollFlags;
 use nix::sys::socket::{MsgFlags, SockType, getsockopt, recv, send, sockopt};
 use nix::sys::stat::makedev;
-use nix::unistd::{Whence, lseek};
+use nix::unistd::{Whence, lseek, read, write};
 use syscalls::Sysno;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Descriptor;
+use super::cpu_time::SIGNALFD_SIGINFO;
 use super::datagrams::MAX_DATAGRAM;
 use crate::error::Context;
 use crate::kernel::Tracee;
+use crate::kernel::files::{is_ready, unread_bytes};
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
-use crate::tracer::{Call, Result, Step, Tracer, failure};
+use crate::tracer::{Call, Result, Step, Tracer, failure, unsupported};
 
 const AGAIN: i64 = failure(Errno::EAGAIN);
 const RESET: i64 = failure(Errno::ECONNRESET);
@@ -111,6 +114,16 @@ impl Call {
         }
     }
 
+    /// Whether it only moves bytes, and neither an address nor control messages.
+    fn moves_only_bytes(&self) -> Result<bool> {
+        Ok(match self.number {
+            Sysno::read | Sysno::readv | Sysno::write | Sysno::writev => true,
+            Sysno::recvfrom | Sysno::sendto => self.args[4] == 0,
+            Sysno::recvmsg | Sysno::sendmsg => matches!(self.tracee.read_words(self.args[1])?, [0, _, _, _, _, 0]),
+            _ => false,
+        })
+    }
+
     pub(super) fn show(&mut self, bytes: &[u8]) {
         let start = bytes[..bytes.len().min(SHOWN)].escape_ascii();
         let offset = self.offset().map(|offset| format!(", at {offset}")).unwrap_or_default();
@@ -132,26 +145,40 @@ impl Descriptor {
         Ok(lseek(&self.fd, 0, Whence::SeekCur)? as u64)
     }
 
-    /// Does a plain read or write of a TCP socket for the program, which saves a stop. `None` if the kernel has to run it.
-    fn proxy(&self, call: &Call) -> Result<Option<i64>> {
-        let [_, address, len, _, peer, _] = call.args;
-        let is_plain = match call.number {
-            Sysno::read | Sysno::write => true,
-            Sysno::recvfrom | Sysno::sendto => peer == 0 && call.message_flags() & !libc::MSG_NOSIGNAL == 0,
-            _ => false,
-        };
-        if !is_plain || call.moved > 0 || !(1..=MAX_PROXIED).contains(&len) {
-            return Ok(None);
-        }
-        let (fd, flags) = (self.fd.as_raw_fd(), MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL);
-        let result = if matches!(call.number, Sysno::write | Sysno::sendto) {
-            send(fd, &call.tracee.read(address, len as usize)?, flags)
+    /// Does one attempt of a call in the tracer. That saves a stop, and needs no descriptor of the program.
+    fn proxy(&self, call: &Call, events: PollFlags, is_tcp: bool) -> Result<i64> {
+        let all = Buffers::of(call)?;
+        let rest = all.behind(call.moved).filter(|_| call.moved > 0).map_or(all, |rest| Buffers(vec![rest]));
+        let (fd, len) = (self.fd.as_raw_fd(), rest.len().min(MAX_PROXIED) as usize);
+        let flags = MsgFlags::from_bits_retain(call.message_flags());
+        let result = if events == PollFlags::POLLOUT {
+            let bytes = rest.read(call.tracee, len)?;
+            let result = if self.is(S_IFSOCK) {
+                send(fd, &bytes, flags | MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL)
+            } else {
+                self.at_once(|| Ok(write(&self.fd, &bytes)))?.0
+            };
+            if result == Err(Errno::EPIPE) && !flags.contains(MsgFlags::MSG_NOSIGNAL) {
+                call.tracee.send(libc::SIGPIPE).doing("send a signal")?;
+            }
+            result
         } else {
-            let mut bytes = vec![0; len as usize];
-            recv(fd, &mut bytes, flags).and_then(|count| call.tracee.write(address, &bytes[..count]).map(|()| count))
+            let mut bytes = vec![0; len];
+            let result = if self.is(S_IFSOCK) {
+                recv(fd, &mut bytes, flags | MsgFlags::MSG_DONTWAIT)
+            } else {
+                self.at_once(|| Ok(read(&self.fd, &mut bytes)))?.0
+            };
+            // With this flag, TCP throws the bytes away.
+            if let Some(count) = result.ok().filter(|_| !(is_tcp && flags.contains(MsgFlags::MSG_TRUNC))) {
+                rest.fill(call.tracee, &bytes[..count.min(len)])?;
+            }
+            if result.is_ok() && call.number == Sysno::recvmsg {
+                call.tracee.write_words(call.args[1] + offset_of!(libc::msghdr, msg_controllen) as u64, [0, 0])?;
+            }
+            result
         };
-        // That error comes with a signal.
-        Ok((result != Err(Errno::EPIPE)).then(|| result.map_or_else(failure, |count| count as i64)))
+        Ok(result.map_or_else(failure, |count| count as i64))
     }
 
     /// Does something while the descriptor does not block. Also returns whether it usually does.
@@ -170,6 +197,20 @@ impl Descriptor {
 impl Tracer {
     /// Parks a call until its descriptor is ready, or the timeout of its socket is over.
     pub(super) fn await_descriptor(&self, call: &mut Call, file: Descriptor, events: PollFlags) -> Result<Step> {
+        let until = Until::Ready(vec![(file.fd.clone(), events)]);
+        self.await_file(call, file, events, until, call.moved)
+    }
+
+    /// For an [orphan](super::closing) whose work the tracer cannot do. `None` if its file is ready, so that the run has to end.
+    pub(super) fn await_as_orphan(&self, call: &mut Call, file: &Descriptor, events: PollFlags) -> Result<Option<Step>> {
+        if !call.is_orphan || is_ready(&file.fd, events).doing("poll a descriptor of the program")? {
+            return Ok(None);
+        }
+        self.await_descriptor(call, file.clone(), events).map(Some)
+    }
+
+    /// If the wait is cut short, the call returns the `count` of its bytes so far.
+    fn await_file(&self, call: &mut Call, file: Descriptor, events: PollFlags, until: Until, count: u64) -> Result<Step> {
         let timeout = match events {
             _ if !file.is(S_IFSOCK) => None,
             PollFlags::POLLIN => Some(getsockopt(&file.fd, sockopt::ReceiveTimeout)?),
@@ -177,8 +218,9 @@ impl Tracer {
         };
         let timeout = timeout.map(|time| Duration::new(time.tv_sec() as u64, 1000 * time.tv_usec() as u32));
         let deadline = timeout.filter(|time| !time.is_zero()).map(|time| call.began + time);
-        let wait = Wait { until: Until::Ready(vec![(file.fd, events)]), deadline };
-        match call.moved as i64 {
+        let wait = Wait { until, deadline };
+        call.awaited = Some(file);
+        match count as i64 {
             0 => self.park(call, wait, Interruption::MayRestart, AGAIN),
             moved => self.park(call, wait, Interruption::Returns(moved), moved),
         }
@@ -194,9 +236,16 @@ impl Tracer {
     ) -> Result<Step> {
         let flags = call.message_flags();
         let is_tcp = self.sockets.is_tcp(&file);
-        let proxied = if is_tcp { file.proxy(call)? } else { None };
-        let result = if let Some(result) = proxied {
-            result
+        let is_tcp_read = is_tcp && events == PollFlags::POLLIN && call.offset().is_none();
+        let is_short_read = matches!(call.number, Sysno::read | Sysno::recvfrom) && (1..=MAX_PROXIED).contains(&call.args[2]);
+        let is_proxied = is_tcp_read && (call.is_orphan || flags & libc::MSG_TRUNC != 0 || is_short_read)
+            || call.is_orphan && call.moves_only_bytes()?;
+        let result = if is_proxied {
+            file.proxy(call, events, is_tcp)?
+        } else if let Some(step) = self.await_as_orphan(call, &file, events)? {
+            return Ok(step);
+        } else if call.is_orphan && events == PollFlags::POLLIN && file.has_stopped_receiving() {
+            0
         } else {
             file.at_once(|| match whole.filter(|_| call.moved > 0).and_then(|all| all.behind(call.moved)) {
                 None if is_tcp => call.run_without_recipient(),
@@ -240,18 +289,36 @@ impl Tracer {
         if file.is(S_IFREG) {
             return self.read_file(call, &file);
         }
-        let wants_all = call.message_flags() & (libc::MSG_WAITALL | libc::MSG_PEEK) == libc::MSG_WAITALL
-            && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
-        let (whole, is_tcp) = (wants_all.then(|| Buffers::of(call)).transpose()?, self.sockets.is_tcp(&file));
+        let is_tcp = self.sockets.is_tcp(&file);
+        let patience = call.message_flags() & (libc::MSG_WAITALL | libc::MSG_PEEK);
+        let wants_all = patience == libc::MSG_WAITALL && getsockopt(&file.fd, sockopt::SockType)? == SockType::Stream;
+        let whole = wants_all.then(|| Buffers::of(call)).transpose()?;
         let end = self.sockets.end(&file);
         match end {
             Some(end) => self.deliver_within_host(end)?,
             None if is_tcp => return Err(Errno::ENOTCONN.into()),
             None => {}
         }
-        let step = self.stream(call, file, PollFlags::POLLIN, whole.as_ref())?;
+        let step = self.stream(call, file.clone(), PollFlags::POLLIN, whole.as_ref())?;
         if let (Some(end), Step::Answer(0 | RESET)) = (end, &step) {
             self.check_connection(end)?;
+        }
+        if let Step::Answer(count @ 0..) = step {
+            let count = count as u64;
+            // Unlike a Unix socket, TCP also waits for all bytes of a peek.
+            let peeks_at_all = is_tcp && patience == libc::MSG_WAITALL | libc::MSG_PEEK;
+            if peeks_at_all && count < Buffers::of(call)?.len() && file.blocks(call)? && !file.has_stopped_receiving() {
+                call.moved = 0;
+                let until = Until::MoreBytes(file.fd.clone(), unread_bytes(&file.fd)?);
+                return self.await_file(call, file, PollFlags::POLLIN, until, count);
+            }
+            if call.number == Sysno::recvmsg && !is_tcp {
+                self.disguise_stamps(call, &file)?;
+            } else if call.number == Sysno::read && self.job(call.tracee).has_signalfd && file.is_anonymous("signalfd") {
+                for offset in (0..count).step_by(size_of::<libc::signalfd_siginfo>()) {
+                    self.disguise_signal_at(call.tracee, call.args[1] + offset, &SIGNALFD_SIGINFO)?;
+                }
+            }
         }
         // TCP tells no sender, so the length of its address is 0.
         match call.number {
@@ -287,10 +354,28 @@ impl Tracer {
                     Ok(Step::Answer(AGAIN))
                 };
             }
-            Some(end) if call.moved == 0 => self.check_connection(end)?,
+            Some(end) if call.moved == 0 => {
+                self.check_connection(end)?;
+                self.network.take_error(end);
+            }
             // The next write reports the error. Now the kernel would raise SIGPIPE.
             Some(end) if !self.network.is_open(end) => return Ok(Step::Answer(call.moved as i64)),
             _ => {}
+        }
+        let (len, is_urgent) = (buffers.len(), call.message_flags() & libc::MSG_OOB != 0);
+        if let Some(end) = end
+            && call.moved == 0
+            && call.offset().is_none()
+            && (1..=MAX_PROXIED).contains(&len)
+            && self.has_room(end, len as usize)?
+        {
+            let bytes = buffers.read(call.tracee, len as usize)?;
+            call.show(&bytes);
+            self.send_directly(end, bytes, is_urgent);
+            return self.deliver_within_host(end).map(|()| Step::Answer(len as i64));
+        }
+        if is_urgent && len > 0 && end.is_some_and(|end| self.network.can_send(end)) {
+            return unsupported("urgent data of TCP behind more bytes than a connection takes at once");
         }
         let step = self.stream(call, file, PollFlags::POLLOUT, Some(buffers))?;
         if let Some(end) = end {

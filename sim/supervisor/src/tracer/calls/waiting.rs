@@ -1,15 +1,17 @@
 //! Calls that wait for descriptors or children. The kernel runs each without waiting, and if nothing comes, the thread is
 //! parked.
 
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::PollFlags;
+use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::clock::Unit;
+use crate::error::Context;
 use crate::kernel;
 use crate::tracer::schedule::{Until, Wait};
 use crate::tracer::signals::Interruption;
@@ -64,16 +66,55 @@ impl Tracer {
         }
     }
 
+    /// For a `poll` with this result. See [`Tracer::has_error`].
+    fn add_errors_to_entries(&self, call: &Call, result: i64) -> Result<()> {
+        let count = if result > 0 { call.args[1] as u32 as usize } else { 0 };
+        let entries = call.tracee.read(call.args[0], size_of::<libc::pollfd>() * count)?;
+        for (&[a, b, c, d, _, _, found, _], address) in entries.as_chunks().0.iter().zip((call.args[0]..).step_by(8)) {
+            if found & libc::POLLHUP as u8 != 0 {
+                let file = self.descriptor(call, i32::from_ne_bytes([a, b, c, d]))?;
+                if file.is(libc::S_IFSOCK) && self.has_error(file.status.st_ino) {
+                    call.tracee.write(address + 6, &[found | libc::POLLERR as u8])?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The same for `epoll_wait`. An event names its file only by the program's own data, which `/proc` lists beside each inode.
+    fn add_errors_to_events(&self, call: &Call, epoll: &OwnedFd, result: i64) -> Result<()> {
+        const SIZE: usize = size_of::<libc::epoll_event>();
+        let events = call.tracee.read(call.args[1], SIZE * result.max(0) as usize)?;
+        for (&[found, _, _, _, data @ ..], address) in events.as_chunks::<SIZE>().0.iter().zip((call.args[1]..).step_by(SIZE)) {
+            if found & libc::EPOLLHUP as u8 != 0 {
+                let listing = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", epoll.as_raw_fd()));
+                // tfd: 5 events: 19 data: 7 pos:0 ino:1f3a sdev:9
+                let inode_of = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+                    ["tfd:", _, _, _, _, own, _, inode, ..] if u64::from_str_radix(own, 16) == Ok(u64::from_ne_bytes(data)) => {
+                        u64::from_str_radix(inode.strip_prefix("ino:")?, 16).ok()
+                    }
+                    _ => None,
+                };
+                if listing.doing("list the files of an epoll")?.lines().filter_map(inode_of).any(|it| self.has_error(it)) {
+                    call.tracee.write(address, &[found | libc::EPOLLERR as u8])?;
+                }
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn epoll(&mut self, call: &mut Call) -> Result<Step> {
-        let epoll = self.first_descriptor(call)?.fd;
+        let file = self.first_descriptor(call)?;
+        let epoll = call.awaited.insert(file).fd.clone();
         let timeout = if call.number == Sysno::epoll_pwait2 { call.timespec(3)? } else { milliseconds(call, 3) };
         // A `signalfd` is ready only for its own process.
-        let result = if self.job(call.tracee).has_signalfd {
+        let result = if self.job(call.tracee).has_signalfd && !call.is_orphan {
             call.run_as(Sysno::epoll_wait, [call.args[0], call.args[1], call.args[2], 0, 0, 0])?
         } else {
             take_events(call, &epoll)?
         };
         if !is_nothing(result) {
+            self.add_errors_to_events(call, &epoll, result)?;
             return Ok(Step::Answer(result));
         }
         let mask = if call.number == Sysno::epoll_wait { 0 } else { call.args[4] };
@@ -93,6 +134,7 @@ impl Tracer {
             });
             self.await_ready(call, &watched.collect::<Vec<_>>(), timeout, mask)?
         } else {
+            self.add_errors_to_entries(call, result)?;
             Step::Answer(result)
         };
         self.tell_time_left(call, &step, timeout.filter(|_| !is_plain), (2, Unit::Nanos));
@@ -137,11 +179,22 @@ impl Tracer {
     pub(super) fn await_child(&mut self, call: &mut Call) -> Result<Step> {
         let has_info = call.number == Sysno::waitid;
         let options = if has_info { 3 } else { 2 };
-        let result = call.run_with(options, call.args[options] | libc::WNOHANG as u64)?;
-        // `waitid` tells its success only by the signal in its result.
-        let has_found = result > 0 || result == 0 && has_info && call.tracee.read_u32(call.args[2])? != 0;
-        if has_found {
-            call.tracee.write_words(call.args[options + 1], self.usage())?;
+        let (mut args, mut child) = (call.args, 0);
+        args[options] |= libc::WNOHANG as u64;
+        // `waitid` names the child only in its description, which a program need not ask for.
+        let mut run = |call: &mut Call, description| {
+            args[2] = if has_info { description } else { args[2] };
+            let result = call.run_as(call.number, args)?;
+            child = if has_info && result == 0 { call.tracee.read_u32(description + 16)?.into() } else { result };
+            Ok(result)
+        };
+        let result = match call.args[2] {
+            0 if has_info => call.with_scratch([0; size_of::<libc::siginfo_t>()], run)?,
+            description => run(call, description)?,
+        };
+        if child > 0 {
+            let is_reaped = call.int(options) & libc::WNOWAIT == 0;
+            self.tell_usage_of_child(call, Pid::from_raw(child as i32), is_reaped, call.args[options + 1])?;
         } else if result == 0 && call.int(options) & libc::WNOHANG == 0 {
             // Each end of a process announces a signal.
             return self.park(call, Wait { until: Until::Signal, deadline: None }, Interruption::MayRestart, 0);
