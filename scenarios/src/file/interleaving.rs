@@ -48,6 +48,9 @@ pub struct Statement {
     pub waited_for: Vec<u64>,
     /// When the database has committed it, if its client was not told.
     pub unseen_commit_ns: Option<u64>,
+    /// The line of a worker that has sent it, like `shop.py:12`. Only the replay of a failure knows that.
+    #[serde(skip)]
+    pub source: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -284,11 +287,15 @@ impl Interleaving {
             let mut add = |at_ns, text| steps.push(Step { at_ns, transaction: transaction.id, text });
             for statement in &transaction.statements {
                 let blockers: Vec<String> = self.blockers(statement).iter().map(|it| format!("T{}", it.id)).collect();
+                let source = statement.source.as_ref().map_or_else(String::new, |source| format!("{source}: "));
                 if blockers.is_empty() {
-                    add(statement.sent_ns, with_answer(&statement.sql, statement.reply.as_ref()));
+                    add(statement.sent_ns, source + &with_answer(&statement.sql, statement.reply.as_ref()));
                 } else {
-                    let text =
-                        format!("{} → waits for a lock of {}", in_one_line(&statement.sql), blockers.join(" and "));
+                    let text = format!(
+                        "{source}{} → waits for a lock of {}",
+                        in_one_line(&statement.sql),
+                        blockers.join(" and ")
+                    );
                     add(statement.sent_ns, text);
                     if let Some(reply) = &statement.reply {
                         add(reply.at_ns, format!("(after the wait) → {}", reply.text));

@@ -41,6 +41,8 @@ mod setup;
 pub(crate) mod transcript;
 mod workers;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use sim_core::directed::{Ability, Action, Test};
 use sim_core::verdict::Finding;
@@ -54,7 +56,7 @@ pub use self::repair::in_order;
 pub use self::replica::{Logged, Replica};
 pub use self::rules::{Objection, ObjectionKind, interleaving_of, judge, slug};
 pub use self::script::is_write;
-pub use self::workers::Worker;
+pub use self::workers::{ClientFaults, CommandInvariant, Worker, environment};
 use crate::faults::{Fault, FaultChoice};
 pub use sim_core::file::parse_duration;
 pub use sim_core::file::{Mistake, quoted};
@@ -93,6 +95,14 @@ pub struct ScenarioFile {
     migration: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     workers: Vec<Worker>,
+    /// `None` for the default, which is all of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    worker_faults: Option<ClientFaults>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    command_invariants: Vec<CommandInvariant>,
+    /// For all its commands.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    environment: BTreeMap<String, String>,
     /// What only a directed test has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     test: Option<Test>,
@@ -121,14 +131,24 @@ impl ScenarioFile {
         &self.workers
     }
 
+    pub fn command_invariants(&self) -> &[CommandInvariant] {
+        &self.command_invariants
+    }
+
+    pub fn environment(&self) -> &BTreeMap<String, String> {
+        &self.environment
+    }
+
     /// Whether it runs commands of the shell: a migration, or workers.
     pub fn has_commands(&self) -> bool {
         self.migration.is_some() || !self.workers.is_empty()
     }
 
-    /// The migration, and then those of the workers.
+    /// The migration, and then those of the workers and the invariants.
     pub fn commands(&self) -> impl Iterator<Item = &str> {
-        self.migration.iter().chain(self.workers.iter().map(|worker| &worker.command)).map(String::as_str)
+        let later =
+            self.workers.iter().map(|it| &it.command).chain(self.command_invariants.iter().map(|it| &it.command));
+        self.migration.iter().chain(later).map(String::as_str)
     }
 
     pub fn application(&self) -> &std::sync::Arc<Application> {

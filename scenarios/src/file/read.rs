@@ -4,18 +4,17 @@ use sim_core::directed::{Ability, Test};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sim_hardware::faults::{FaultName, Selection};
 use toml::de::{DeTable, DeValue};
 
 use super::application::{Application, Cache, Invariant, MAX_RETRIES, OF_ATTEMPT, Retry, Transaction, WrittenFault};
 use super::script::is_name;
-use super::{ABILITY, ScenarioFile, faults, workers};
+use super::{ABILITY, ClientFaults, CommandInvariant, ScenarioFile, faults, workers};
 use crate::faults::FaultChoice;
 use crate::validate::{MAX_CLIENTS, MAX_NODES, MAX_STEPS_PER_CLIENT};
 use sim_core::file::table::{Item, Table, syntax_error};
 use sim_core::file::{Flaw, Mistake, Source};
 
-const KEYS: [&str; 24] = [
+const KEYS: [&str; 25] = [
     "system",
     "seeds",
     "reach",
@@ -40,6 +39,7 @@ const KEYS: [&str; 24] = [
     "fault",
     "migrate",
     "worker",
+    "environment",
 ];
 
 const DEFAULT_RETRIES: u32 = 10;
@@ -105,9 +105,15 @@ impl Reader<'_> {
         }
         if ["migrate", "worker"].iter().any(|key| top.items.contains_key(key)) {
             check_fits_postgres(&top)?;
+        } else if let Some(item) = top.items.get("environment") {
+            return Err(
+                item.flaw("`environment` is for commands, and this file has none", "remove it, or add a [[worker]]")
+            );
         }
         let mut names = BTreeSet::new();
         let workers = workers::read(&top, |table| name(table, "worker", &mut names))?;
+        let has_workers = !workers.is_empty();
+        let (application, command_invariants) = self.application(&top, has_workers)?;
         let nodes = top.get("nodes", |item| item.number(1..=MAX_NODES.into()))?.map(|nodes| nodes as u8);
         let clients = top.get("clients", |item| item.number(1..=MAX_CLIENTS))?;
         let duration_us = top.get("duration", |item| item.duration(crate::Overrides::DURATIONS_US))?;
@@ -145,16 +151,21 @@ impl Reader<'_> {
             duration_us,
             timeout_ms: top.get("timeout", |item| item.duration(200_000..=15_000_000))?.map(|us| (us / 1_000) as u32),
             isolation: top.get("isolation", isolation)?,
-            random_faults: if other_system.is_some() { None } else { top.get("faults", random_faults)? },
+            random_faults: if other_system.is_some() || has_workers { None } else { top.get("faults", random_faults)? },
+            worker_faults: if has_workers { top.get("faults", |item| client_faults(item, true))? } else { None },
+            command_invariants,
+            environment: top
+                .get("environment", |item| workers::environment(item, workers::is_own_variable))?
+                .unwrap_or_default(),
             faults: faults.iter().map(|written| written.fault.clone()).collect(),
-            application: Arc::new(Application { faults, ..self.application(&top, !workers.is_empty())? }),
+            application: Arc::new(Application { faults, ..application }),
             migration: top.get("migrate", workers::command)?,
             workers,
             test: (direction.is_some() || other_system.is_some()).then_some(test),
         })
     }
 
-    fn application(&self, top: &Table<'_>, has_workers: bool) -> Result<Application, Flaw> {
+    fn application(&self, top: &Table<'_>, has_workers: bool) -> Result<(Application, Vec<CommandInvariant>), Flaw> {
         let of_files = top.all("setup_files").into_iter().map(|item| self.other_file(item));
         let setup =
             of_files.chain(top.all("setup").into_iter().map(|item| self.inline(item))).collect::<Result<_, _>>()?;
@@ -174,11 +185,18 @@ impl Reader<'_> {
             let suggestion = "add a [[transaction]] with a name and a script; `sim new` writes an example";
             return Err(Flaw::new(0, "the file has no transaction with a weight above 0", suggestion));
         }
-        let (mut invariants, mut names) = (Vec::new(), BTreeSet::new());
+        let (mut invariants, mut commands, mut names) = (Vec::new(), Vec::new(), BTreeSet::new());
         for item in top.all("invariant") {
-            let table = item.table(&["name", "never", "finally"])?;
-            let query = table.one_of("invariant", &["never", "finally"])?;
+            let table = item.table(&["name", "never", "finally", "command"])?;
+            let query = table.one_of("invariant", &["never", "finally", "command"])?;
             let name = name(&table, "invariant", &mut names)?;
+            if query.key == "command" {
+                if !has_workers {
+                    return Err(query.flaw("a command judges what workers have left", "write a query with `finally`"));
+                }
+                commands.push(CommandInvariant { name, command: workers::command(query)? });
+                continue;
+            }
             let invariant = Invariant { name, is_final: query.key == "finally", query: self.inline(query)? };
             if has_workers && invariant.asks_told() {
                 let advice = "let the workers check what they are told, and exit with an error";
@@ -187,7 +205,7 @@ impl Reader<'_> {
             invariants.push(invariant);
         }
         let retry = top.get("retry", |item| item.list().into_iter().map(retry).collect())?;
-        Ok(Application {
+        let application = Application {
             setup,
             variables: top.get("variables", |item| self.variables(item))?.unwrap_or_default(),
             transactions,
@@ -199,7 +217,8 @@ impl Reader<'_> {
             faults: Vec::new(),
             excused: BTreeSet::new(),
             loaded: Cache::default(),
-        })
+        };
+        Ok((application, commands))
     }
 
     fn variables(&self, item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
@@ -258,13 +277,13 @@ fn check_fits_postgres(top: &Table<'_>) -> Result<(), Flaw> {
             format!("`{}` is for Orrery's cluster, and a file with commands runs on one PostgreSQL", item.key);
         return Err(item.flaw(message, "remove it"));
     }
-    let check_faults = |item: Item<'_>| match item.faults()? {
-        named @ Selection::Named(_) => named.among(&[((), FaultName::Reset)]).map(drop).map_err(|error| {
-            item.flaw("a file with commands runs on PostgreSQL, where only connections fail", error.to_string())
-        }),
-        _ => Ok(()),
-    };
-    top.get("faults", check_faults).map(drop)
+    top.get("faults", |item| client_faults(item, top.items.contains_key("worker"))).map(drop)
+}
+
+fn client_faults(item: Item<'_>, has_workers: bool) -> Result<ClientFaults, Flaw> {
+    ClientFaults::of(&item.faults()?, has_workers).map_err(|error| {
+        item.flaw("a file with commands runs on PostgreSQL, where only connections and workers fail", error.to_string())
+    })
 }
 
 fn name(table: &Table<'_>, what: &str, taken: &mut BTreeSet<String>) -> Result<String, Flaw> {

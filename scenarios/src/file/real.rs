@@ -96,12 +96,14 @@ impl ScenarioFile {
         self.migration.is_some()
     }
 
-    /// Whether its key `faults` lets clients lose their connections.
-    pub fn allows_lost_connections(&self) -> bool {
-        self.random_faults.as_ref().is_none_or(|choice| {
+    /// What its key `faults` allows for clients.
+    pub fn client_faults(&self) -> super::ClientFaults {
+        let has_workers = !self.workers.is_empty();
+        let reset = self.random_faults.as_ref().is_none_or(|choice| {
             choice.mode != FaultsMode::None
                 && choice.classes.as_ref().is_none_or(|all| all.contains(&FaultClass::Disconnect))
-        })
+        });
+        self.worker_faults.unwrap_or(super::ClientFaults { reset, kill: has_workers, pause: has_workers })
     }
 
     /// The names in its key `faults` that do not describe a lost connection.

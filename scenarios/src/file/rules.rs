@@ -86,6 +86,7 @@ impl Attempt<'_> {
             reply: sent.reply.clone(),
             waited_for: sent.waited_for.clone(),
             unseen_commit_ns: None,
+            source: None,
         };
         let mut statements: Vec<Statement> = sent.iter().map(statement).collect();
         // A session ends when it gets no answer, so only its last statement can have committed unseen.

@@ -1,9 +1,12 @@
 //! An application's own programs as the clients of a scenario file, in place of scripts.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
-use sim_core::file::Flaw;
 use sim_core::file::table::{Item, Table};
+use sim_core::file::{Flaw, quoted};
+use sim_hardware::faults::{Error, FaultName, Selection};
 
 /// Of all kinds together. Each is a process, and has a backend of PostgreSQL.
 pub(super) const MAX_WORKERS: u32 = 32;
@@ -25,6 +28,70 @@ pub struct Worker {
     /// Whether a sweep may miss its success, or its writes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_rare: bool,
+}
+
+/// An `[[invariant]]` with a `command`, which must exit with 0 when the workers have ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CommandInvariant {
+    pub name: String,
+    pub command: String,
+}
+
+/// What may happen to the clients of a real database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ClientFaults {
+    pub reset: bool,
+    /// These two need workers.
+    pub kill: bool,
+    pub pause: bool,
+}
+
+impl ClientFaults {
+    pub fn of(selection: &Selection, has_workers: bool) -> Result<Self, Error> {
+        let names = [FaultName::Reset, FaultName::Kill, FaultName::Pause].map(|name| (name, name));
+        let names = &names[..if has_workers { names.len() } else { 1 }];
+        let chosen = if *selection == Selection::Light { vec![FaultName::Reset] } else { selection.among(names)? };
+        let has = |name| chosen.contains(&name);
+        Ok(Self { reset: has(FaultName::Reset), kill: has(FaultName::Kill), pause: has(FaultName::Pause) })
+    }
+}
+
+/// The variables that commands get from the simulator.
+const OWN_VARIABLES: [&str; 14] = [
+    "PATH",
+    "DATABASE_URL",
+    "PGHOST",
+    "PGPORT",
+    "PGUSER",
+    "PGDATABASE",
+    "PYTHONPYCACHEPREFIX",
+    "WORKER",
+    "SEED",
+    "DATA",
+    "NODE",
+    "ADDRESS",
+    "ADDRESSES",
+    "N1",
+];
+
+/// Reads an `[environment]`. `is_taken` tells the variables that the simulator sets.
+pub fn environment(item: Item<'_>, is_taken: fn(&str) -> bool) -> Result<BTreeMap<String, String>, Flaw> {
+    let variable = |item: Item<'_>| {
+        if item.key.is_empty() || item.key.contains(['=', '\0']) || is_taken(item.key) {
+            let remedy =
+                if item.key == "PATH" { "commands find your programs without it" } else { "choose another name" };
+            return Err(item.flaw(format!("a file cannot set the variable {}", quoted(item.key)), remedy));
+        }
+        Ok((item.key.to_owned(), item.text()?.to_owned()))
+    };
+    item.entries()?.into_iter().map(variable).collect()
+}
+
+pub(super) fn is_own_variable(name: &str) -> bool {
+    OWN_VARIABLES.contains(&name)
 }
 
 pub(super) fn command(item: Item<'_>) -> Result<String, Flaw> {

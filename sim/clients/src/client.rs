@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::transactions::Level;
-use scenarios::file::{IsolationLevel, ScenarioFile};
+use scenarios::file::{ClientFaults, IsolationLevel, ScenarioFile};
 use serde::{Deserialize, Serialize};
 use sim_core::verdict::Finding;
 use sim_hardware::draw::{Dice, below};
@@ -126,11 +126,11 @@ impl Client {
 
     /// The same client with the story of a seed, if it runs a scenario file. On a server of its own, the story decides how long the
     /// work takes, and not `duration`.
-    pub fn with_drawn_story(&self, seed: u64, duration: Duration, allows_cuts: bool) -> Option<Self> {
-        Some(self.with_story(self.draw_story(self.scenario.as_ref()?, seed, duration, allows_cuts)))
+    pub fn with_drawn_story(&self, seed: u64, duration: Duration, faults: ClientFaults) -> Option<Self> {
+        Some(self.with_story(self.draw_story(self.scenario.as_ref()?, seed, duration, faults)))
     }
 
-    pub(crate) fn draw_story(&self, file: &ScenarioFile, seed: u64, duration: Duration, allows_cuts: bool) -> Story {
+    pub(crate) fn draw_story(&self, file: &ScenarioFile, seed: u64, duration: Duration, faults: ClientFaults) -> Story {
         let workers: u32 = file.workers().iter().map(|worker| worker.count).sum();
         let (sessions, turns, duration_us) = match &self.own_server {
             _ if workers > 0 => (workers, workers as usize, None),
@@ -151,7 +151,7 @@ impl Client {
                 sessions,
                 turns: turns.clamp(1, MAX_TURNS),
                 duration_us,
-                allows_cuts,
+                faults,
                 allows_row_holds: self.has_own_server(),
             },
         )

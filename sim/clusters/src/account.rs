@@ -7,20 +7,22 @@ use sim_supervisor::cluster::{EventKind, Exit, Outcome};
 use crate::faults::Kind;
 use crate::scenario::Scenario;
 use crate::timeline::{Timeline, What};
-use crate::workers;
+use crate::{invariants, workers};
 
 pub(crate) fn of(scenario: &Scenario, outcome: &Outcome, judgement: &Judgement, timeline: &Timeline) -> Account {
     let (cluster, mut account) = (&scenario.cluster, judgement.account.clone());
     workers::count(&mut account, cluster, outcome, &judgement.interleaving);
+    invariants::count(&mut account, cluster, outcome);
+    outcome.assertions.count_in(&mut account, &cluster.reach);
     count_maintenance(&mut account, scenario, outcome);
     for text in cluster.leader.iter().chain(&cluster.cues) {
         let lines = outcome.logs.iter().flatten().filter(|line| line.text.contains(text));
         account.count(Item::new(ItemKind::LogLine, text)).succeed(lines.count() as u64);
     }
-    if cluster.faults.contains(&Kind::Failover) {
-        let failovers =
-            timeline.entries.iter().filter(|it| matches!(it.what, What::Fault { kind: Kind::Failover, .. }));
-        account.count(Item::new(ItemKind::Fault, Kind::Failover.name())).succeed(failovers.count() as u64);
+    for described in [Kind::Failover, Kind::Upgrade].into_iter().filter(|kind| cluster.faults.contains(kind)) {
+        let faults =
+            timeline.entries.iter().filter(|it| matches!(it.what, What::Fault { kind, .. } if kind == described));
+        account.count(Item::new(ItemKind::Fault, described.name())).succeed(faults.count() as u64);
     }
     let rare = account.items().map(|(item, _)| item).filter(|item| cluster.rare.contains(&item.name));
     for item in rare.cloned().collect::<Vec<_>>() {

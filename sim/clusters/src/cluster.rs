@@ -45,6 +45,11 @@ pub(crate) struct Cluster {
     /// The calls, commands of maintenance, texts of the logs and faults that a sweep may miss.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rare: Vec<String>,
+    /// The probes of the programs that a sweep must pass, and for which faults can wait.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reach: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Upgrade>,
     pub names: Names,
     #[serde(default = "ZeroTails::of_old_traces")]
     pub zero_tails: ZeroTails,
@@ -88,6 +93,14 @@ pub(crate) struct Failover {
     pub lose: usize,
     pub on: usize,
     pub command: String,
+}
+
+/// The two programs for which `$PROGRAM` stands, before and after the upgrade of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Upgrade {
+    pub old: String,
+    pub new: String,
 }
 
 impl Cluster {

@@ -24,10 +24,11 @@ pub(crate) enum Kind {
     Starve,
     DroppedPages,
     Failover,
+    Upgrade,
 }
 
 /// In the order of the declaration.
-pub(crate) const NAMES: [(Kind, FaultName); 13] = [
+pub(crate) const NAMES: [(Kind, FaultName); 14] = [
     (Kind::Kill, FaultName::Kill),
     (Kind::PowerLoss, FaultName::PowerLoss),
     (Kind::Pause, FaultName::Pause),
@@ -41,6 +42,7 @@ pub(crate) const NAMES: [(Kind, FaultName); 13] = [
     (Kind::Starve, FaultName::Starve),
     (Kind::DroppedPages, FaultName::DroppedPages),
     (Kind::Failover, FaultName::Failover),
+    (Kind::Upgrade, FaultName::Upgrade),
 ];
 
 impl Kind {
@@ -59,7 +61,7 @@ impl Kind {
 
     /// Whether a node loses its memory.
     pub fn is_crash(self) -> bool {
-        matches!(self, Self::Kill | Self::PowerLoss | Self::Failover)
+        matches!(self, Self::Kill | Self::PowerLoss | Self::Failover | Self::Upgrade)
     }
 
     /// Whether it is meant for the data on a disk.
@@ -69,7 +71,10 @@ impl Kind {
 
     /// Whether it strikes once, and lasts until the faults end.
     pub fn lasts(self) -> bool {
-        matches!(self, Self::SlowDisk | Self::SlowNetwork | Self::Starve | Self::DroppedPages | Self::Failover)
+        matches!(
+            self,
+            Self::SlowDisk | Self::SlowNetwork | Self::Starve | Self::DroppedPages | Self::Failover | Self::Upgrade
+        )
     }
 
     pub fn list(kinds: &BTreeSet<Self>) -> String {
@@ -109,6 +114,11 @@ pub(crate) fn about(fault: &FaultKind, nodes: usize) -> About {
             (Kind::Failover, node, format!("is lost for good{then}"))
         }
         FaultKind::Action(action) => (Kind::Failover, &action.node, runs(&action.command)),
+        FaultKind::Upgrade { node, is_graceful } => (
+            Kind::Upgrade,
+            node,
+            format!("{}, to start with the new program", if *is_graceful { "gets SIGTERM" } else { "is killed" }),
+        ),
         FaultKind::Pause { node } => (Kind::Pause, node, "is paused".into()),
         FaultKind::SlowNetwork { node, longest, split_ppm } => (
             Kind::SlowNetwork,
@@ -157,6 +167,7 @@ pub(crate) fn gives(cue: &Cue) -> String {
         Cue::Message => "hears from another node".into(),
         Cue::ForwardedRequest => "hears from a node that has a request".into(),
         Cue::Line(text) => format!("prints `{text}`"),
+        Cue::Probe(message) => format!("passes the probe `{message}`"),
         Cue::UnusualLine => "prints an unusual line".into(),
         Cue::Maintenance => "begins maintenance".into(),
         Cue::Start => "starts".into(),

@@ -1,25 +1,26 @@
 //! Reads the scenario file of a cluster. Each mistake is reported with its place.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::error::Error as _;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
-use scenarios::file::Mistake;
-use scenarios::file::quoted;
+use scenarios::file::{Mistake, environment, quoted};
 use sim_clients::{Judge, Options};
 use sim_core::file::Flaw;
 use sim_core::file::table::{self, Item, Table};
 
 use sim_supervisor::cluster::{Names, ZeroTails};
 
-use crate::cluster::{Client, Cluster, DURATIONS_US, Failover, MAX_CLIENTS, MAX_NODES, Node, Ready};
+use crate::cluster::{Client, Cluster, DURATIONS_US, Failover, MAX_CLIENTS, MAX_NODES, Node, Ready, Upgrade};
 use crate::faults::{Kind, NAMES};
 use crate::plan;
 
 const REQUIRED: [&str; 4] = ["programs", "promise", "node", "client"];
-const OPTIONAL: [&str; 12] = [
+const OPTIONAL: [&str; 14] = [
+    "reach",
+    "upgrade",
     "install",
     "path",
     "environment",
@@ -62,16 +63,24 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
         let client = client(top.one_of("file", &["client"])?, promise, folder)?;
         let nodes = nodes(top.one_of("file", &["node"])?, &client)?;
         let failover = top.get("failover", |item| failover(item, nodes.len()))?;
-        let faults = top.get("faults", |item| faults(item, failover.is_some()))?;
+        let upgrade = top.get("upgrade", |item| upgrade(item, &nodes))?;
+        let described = [(Kind::Failover, failover.is_some()), (Kind::Upgrade, upgrade.is_some())];
+        let faults = top.get("faults", |item| faults(item, described))?;
+        let mut programs = texts(top.one_of("file", &["programs"])?)?;
+        for program in upgrade.iter().flat_map(|upgrade| [&upgrade.new, &upgrade.old]) {
+            programs.extend((!programs.contains(program)).then(|| program.clone()));
+        }
         let cluster = Cluster {
+            reach: top.get("reach", texts)?.unwrap_or_default(),
+            upgrade,
             rare: top.get("rare", texts)?.unwrap_or_default(),
             file: file.to_owned(),
             folder: folder.to_owned(),
-            programs: texts(top.one_of("file", &["programs"])?)?,
+            programs,
             path: top.get("path", texts)?.unwrap_or_default(),
             install: top.get("install", text)?,
-            environment: top.get("environment", environment)?.unwrap_or_default(),
-            faults: faults.unwrap_or_else(|| default_faults(failover.is_some())),
+            environment: top.get("environment", |item| environment(item, plan::sets))?.unwrap_or_default(),
+            faults: faults.unwrap_or_else(|| default_faults(described)),
             leader: top.get("leader", part_of_line)?,
             cues: top.get("cues", |item| item.list().into_iter().map(part_of_line).collect())?.unwrap_or_default(),
             names: top.get("names", names)?.unwrap_or(Names::Ordered),
@@ -92,11 +101,21 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
 fn check_rare(item: Item<'_>, cluster: &Cluster) -> Result<(), Flaw> {
     let Some(client) = cluster.built_in_client() else { return Ok(()) };
     let maintenance = cluster.nodes.iter().flat_map(|node| &node.maintenance);
-    let mut known: Vec<&str> =
-        cluster.leader.iter().chain(&cluster.cues).chain(maintenance).map(String::as_str).collect();
+    let mut known: Vec<&str> = cluster
+        .leader
+        .iter()
+        .chain(&cluster.cues)
+        .chain(&cluster.reach)
+        .chain(maintenance)
+        .map(String::as_str)
+        .collect();
     known.extend(client.calls().iter().copied().chain(cluster.failover.as_ref().map(|_| Kind::Failover.name())));
     let name = item.text()?.trim();
-    if known.contains(&name) { Ok(()) } else { Err(item.unknown("call, cue or command", name, known)) }
+    if known.contains(&name) {
+        Ok(())
+    } else {
+        Err(item.unknown("call, cue, command or probe of `reach`", name, known))
+    }
 }
 
 fn text(item: Item<'_>) -> Result<String, Flaw> {
@@ -144,17 +163,6 @@ fn names(item: Item<'_>) -> Result<Names, Flaw> {
 fn zero_tails(item: Item<'_>) -> Result<ZeroTails, Flaw> {
     let word = item.text().ok().and_then(|word| clap::ValueEnum::from_str(word, false).ok());
     word.ok_or_else(|| item.needs("\"on\" or \"off\""))
-}
-
-fn environment(item: Item<'_>) -> Result<BTreeMap<String, String>, Flaw> {
-    let variable = |item: Item<'_>| {
-        if item.key.is_empty() || item.key.contains(['=', '\0']) || plan::sets(item.key) {
-            let remedy = if item.key == "PATH" { "use the keys `programs` and `path`" } else { "choose another name" };
-            return Err(item.flaw(format!("a file cannot set the variable {}", quoted(item.key)), remedy));
-        }
-        Ok((item.key.to_owned(), item.text()?.to_owned()))
-    };
-    item.entries()?.into_iter().map(variable).collect()
 }
 
 fn nodes(list: Item<'_>, client: &Client) -> Result<Vec<Node>, Flaw> {
@@ -245,21 +253,43 @@ fn failover(item: Item<'_>, nodes: usize) -> Result<Failover, Flaw> {
     Ok(Failover { lose, on, command: text(table.one_of("failover", &["command"])?)? })
 }
 
-fn default_faults(has_failover: bool) -> BTreeSet<Kind> {
-    Kind::all().filter(|kind| !kind.is_destructive() || *kind == Kind::Failover && has_failover).collect()
+fn upgrade(item: Item<'_>, nodes: &[Node]) -> Result<Upgrade, Flaw> {
+    let table = section(item, &["old", "new"])?;
+    let program = |key| text(table.one_of("upgrade", &[key])?);
+    if !nodes.iter().any(|node| node.start.contains("$PROGRAM") || node.start.contains("${PROGRAM}")) {
+        return Err(item.flaw("no node would change its program", "write $PROGRAM for the program in `start`"));
+    }
+    Ok(Upgrade { old: program("old")?, new: program("new")? })
 }
 
-fn faults(list: Item<'_>, has_failover: bool) -> Result<BTreeSet<Kind>, Flaw> {
+/// The kinds of faults that need a table of their name, and whether the file has it.
+type Described = [(Kind, bool); 2];
+
+fn default_faults(described: Described) -> BTreeSet<Kind> {
+    let has_table = |kind: &Kind| described.iter().find(|(own, _)| own == kind).map(|(_, has)| *has);
+    Kind::all().filter(|kind| has_table(kind).unwrap_or(!kind.is_destructive())).collect()
+}
+
+fn faults(list: Item<'_>, described: Described) -> Result<BTreeSet<Kind>, Flaw> {
     let selection = list.faults()?;
     let kinds = selection
-        .among_promised(&NAMES, |kind| default_faults(has_failover).contains(&kind))
+        .among_promised(&NAMES, |kind| default_faults(described).contains(&kind))
         .map_err(|error| list.flaw("a cluster of programs cannot play these faults", error.to_string()))?;
-    let kinds = BTreeSet::from_iter(kinds);
-    match (kinds.contains(&Kind::Failover), has_failover) {
-        (true, false) => Err(list.flaw("the fault `failover` has no command", "add a table [failover]")),
-        (false, true) => Err(list.flaw("the [failover] would never happen", "add \"failover\" to this list")),
-        _ => Ok(kinds),
+    for (kind, has_table) in described {
+        let name = kind.name();
+        match (kinds.contains(&kind), has_table) {
+            (true, false) => {
+                return Err(list.flaw(format!("the fault `{name}` is not described"), format!("add a table [{name}]")));
+            }
+            (false, true) => {
+                return Err(
+                    list.flaw(format!("the [{name}] would never happen"), format!("add \"{name}\" to this list"))
+                );
+            }
+            _ => {}
+        }
     }
+    Ok(BTreeSet::from_iter(kinds))
 }
 
 #[cfg(test)]
@@ -282,6 +312,8 @@ pub(crate) mod tests {
             ("#top", "faults = []\nfailover = { lose = 1, on = 2, command = 'x' }", 3, "never happen"),
             ("#top", "failover = { lose = 1, on = 6, command = 'x' }", 3, "from 1 to 5"),
             ("#top", "failover = { lose = 1, on = 1, command = 'x' }", 3, "takes over"),
+            ("#top", "faults = ['upgrade']", 3, "add a table [upgrade]"),
+            ("#top", "upgrade = { old = 'db1', new = 'db2' }", 3, "write $PROGRAM"),
             ("#top", "environment = { N2 = 'x' }", 3, "another name"),
             ("#top", "[[node]]\ncount = 5\nstart = 'x'", 3, "10 nodes"),
             ("count = 5", "duration = '1s'", 5, "move it to the top"),

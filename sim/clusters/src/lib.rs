@@ -6,12 +6,12 @@
 //! | module | what it does |
 //! |---|---|
 //! | `file`, `cluster` | read a scenario file, and hold its content |
-//! | `postgres`, `workers` | make a cluster of the installed PostgreSQL for a scenario file of SQL, and start its application's programs |
+//! | `postgres`, `workers`, `invariants` | make a cluster of the installed PostgreSQL for a scenario file of SQL, and start its application's programs |
 //! | `faults`, `draw`, `scenario` | the kinds of faults, and those that a seed chooses |
 //! | `site` | finds and hashes the programs on this machine, and runs the setups once |
 //! | `plan`, `worker` | turn a scenario into a plan of the supervisor, and play that in another process |
 //! | `run`, `timeline`, `crash`, `vacuity`, `verdict` | put events, logs and operations in order, and judge them |
-//! | `shrink`, `race`, `why`, `story` | explain a failure |
+//! | `shrink`, `race`, `stacks`, `why`, `story` | explain a failure |
 //! | `system`, `cli` | offer all this to the core and to the user |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
@@ -28,6 +28,7 @@ mod draw;
 mod error;
 mod faults;
 mod file;
+mod invariants;
 mod plan;
 mod postgres;
 mod race;
@@ -35,6 +36,7 @@ mod run;
 mod scenario;
 mod shrink;
 mod site;
+mod stacks;
 mod story;
 mod system;
 mod timeline;
@@ -47,6 +49,7 @@ mod workers;
 pub use cli::{adapter, main, run_as_helper};
 pub use postgres::on_postgres;
 pub use race::export;
+pub use stacks::write_core;
 
 /// The name of the system in traces and in the results of sweeps.
 pub const NAME: &str = "programs";

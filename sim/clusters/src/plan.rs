@@ -10,10 +10,10 @@ use sim_supervisor::cluster::{self as supervised, Lifetime, Plan, Readiness};
 use sim_supervisor::view::{PATH, WORKING_DIRECTORY};
 
 use crate::cli::CLIENT_COMMAND;
-use crate::cluster::{Client, Cluster, Node, Ready, name, shell};
+use crate::cluster::{Client, Cluster, Node, Ready, Upgrade, name, shell};
 use crate::scenario::Scenario;
 use crate::site::Paths;
-use crate::{postgres, workers};
+use crate::{invariants, postgres, workers};
 
 /// The names of the clients that run before and after the faults.
 pub(crate) const FIRST_CLIENT: &str = "the first client";
@@ -35,7 +35,8 @@ pub(crate) fn of_setups(cluster: &Cluster, paths: &Paths) -> Plan {
         let node = &mut plan.nodes[0];
         node.setup_input = postgres::setup_script(file);
         node.setup_title = Some(format!("set up PostgreSQL for {}", file.path()));
-        node.environment.extend(postgres::variables(postgres::PORT));
+        node.environment.extend(file.environment().clone());
+        node.environment.extend(postgres::variables(Ipv4Addr::LOCALHOST, postgres::PORT));
     }
     plan
 }
@@ -46,6 +47,10 @@ fn of_nodes(cluster: &Cluster, paths: &Paths) -> Plan {
     let mut plan = Plan::new(paths.folder.clone(), nodes.collect());
     if cluster.file_on_postgres().is_some() {
         plan.nodes[0].setup = Some(["/bin/sh", "-eus"].map(String::from).into());
+    }
+    for (node, Upgrade { old, new }) in plan.nodes.iter_mut().zip(cluster.upgrade.iter().cycle()) {
+        node.environment.insert("PROGRAM".into(), old.clone());
+        node.upgraded_environment.insert("PROGRAM".into(), new.clone());
     }
     let addresses: Vec<String> = plan.nodes.iter().map(|node| node.address.to_string()).collect();
     plan.environment.extend(cluster.environment.clone());
@@ -110,8 +115,9 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     for (turn, command) in workers::of(&scenario.cluster) {
         // The built-in client is their relay.
         plan.clients[0].lifetime = Lifetime::Background;
-        plan.clients.push(workers::client(turn, command, &plan.clients[0]));
+        plan.clients.push(workers::client(&scenario.cluster, turn, command, &plan.clients[0]));
     }
+    plan.judges = invariants::clients(&scenario.cluster, &plan);
     plan
 }
 

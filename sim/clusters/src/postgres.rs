@@ -5,17 +5,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use scenarios::file::export::row_holds;
-use scenarios::file::{IsolationLevel, ScenarioFile, parse_duration};
+use scenarios::file::{ClientFaults, IsolationLevel, ScenarioFile, parse_duration};
 use sim_clients::{OwnServer, Promise, Story};
 use sim_core::System;
 use sim_core::command::{Choices, Flag};
 use sim_core::file::table;
-use sim_core::hardware::faults::{FaultName, Selection};
 use sim_core::sweep::Options;
 use sim_supervisor::cluster::{Names, ZeroTails};
 
@@ -65,15 +65,8 @@ pub(crate) fn overrides(name: &str, choices: &Choices) -> anyhow::Result<Overrid
         !is_sized || file.workers().is_empty(),
         "--clients, --ops and --duration are for scripts: {name} has workers"
     );
-    let loses_connections = match choices.faults()? {
-        None => None,
-        Some(Selection::Light) => Some(true),
-        Some(selection) => {
-            let chosen = selection.among(&[((), FaultName::Reset)]).context("--faults does not fit --on postgres")?;
-            Some(!chosen.is_empty())
-        }
-    };
-    overrides_of(file, server, loses_connections)
+    let faults = choices.faults()?.map(|selection| ClientFaults::of(&selection, !file.workers().is_empty()));
+    overrides_of(file, server, faults.transpose().context("--faults does not fit --on postgres")?)
 }
 
 /// The options of another sweep, for a scenario file on the installed PostgreSQL at this level.
@@ -89,23 +82,21 @@ pub fn on_postgres<S: System>(
     Ok(Options::<Programs> { seeds, shard, jobs, time_limit, overrides, failures, corpus, recheck, progress })
 }
 
-fn overrides_of(
-    file: Arc<ScenarioFile>,
-    server: OwnServer,
-    loses_connections: Option<bool>,
-) -> anyhow::Result<Overrides> {
+fn overrides_of(file: Arc<ScenarioFile>, server: OwnServer, chosen: Option<ClientFaults>) -> anyhow::Result<Overrides> {
+    let ClientFaults { reset, kill, pause } = chosen.unwrap_or(file.client_faults());
+    let kinds = [(reset, Kind::Reset), (kill, Kind::Kill), (pause, Kind::Pause)];
+    let faults: BTreeSet<Kind> = kinds.into_iter().filter_map(|(is_on, kind)| is_on.then_some(kind)).collect();
     let mut options = format!(" --scenario {} --on {NAME}", shlex::try_quote(file.path())?);
     let flags = [
         ("isolation", server.isolation.map(|level| level.to_string().replace(' ', "-"))),
         ("clients", server.clients.map(|count| count.to_string())),
         ("ops", server.ops.map(|count| count.to_string())),
         ("duration", server.duration_us.map(|us| format!("{}s", us as f64 / 1e6))),
-        ("faults", loses_connections.map(|loses| if loses { Kind::Reset.name() } else { "none" }.to_owned())),
+        ("faults", chosen.map(|_| Kind::list(&faults))),
     ];
     for (flag, value) in flags {
         value.iter().try_for_each(|value| write!(options, " --{flag} {value}"))?;
     }
-    let faults = loses_connections.unwrap_or(file.allows_lost_connections()).then_some(Kind::Reset);
     let (path, folder) = (file.path().to_owned(), site::folder_of(Path::new(file.path()))?);
     let client =
         sim_clients::Client::of_file(file, server).with_context(|| format!("{path} cannot run on PostgreSQL"))?;
@@ -128,7 +119,9 @@ fn overrides_of(
         nodes: vec![node],
         client: Client::BuiltIn(Box::new(client)),
         promise: Promise::Invariants,
-        faults: BTreeSet::from_iter(faults),
+        faults,
+        reach: Vec::new(),
+        upgrade: None,
         failover: None,
         leader: None,
         cues: Vec::new(),
@@ -146,11 +139,11 @@ pub(crate) fn row_hold(story: &Story) -> (String, String) {
     (ROW_HOLD.into(), if story.holds_rows { "4ms" } else { "0" }.into())
 }
 
-/// The variables with which programs find the database at a port of their own host.
-pub(crate) fn variables(port: u16) -> BTreeMap<String, String> {
+/// The variables with which programs find the database at this address.
+pub(crate) fn variables(host: Ipv4Addr, port: u16) -> BTreeMap<String, String> {
     let pairs = [
-        ("DATABASE_URL", format!("postgres://postgres@127.0.0.1:{port}/postgres")),
-        ("PGHOST", "127.0.0.1".into()),
+        ("DATABASE_URL", format!("postgres://postgres@{host}:{port}/postgres")),
+        ("PGHOST", host.to_string()),
         ("PGPORT", port.to_string()),
         ("PGUSER", "postgres".into()),
         ("PGDATABASE", "postgres".into()),

@@ -4,11 +4,13 @@ use anyhow::Context;
 use scenarios::file::export::Failure;
 use scenarios::file::interleaving::{ADVICE, Interleaving, Statement};
 use scenarios::file::serial_orders::{Trial, test_for_race};
+use scenarios::file::slug;
 use sim_core::saved::Saved;
 use sim_core::trace::Trace;
 use sim_core::verdict::Verdict;
 
 use crate::cluster::DURATIONS_US;
+use crate::invariants;
 use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::site::Site;
@@ -70,6 +72,8 @@ pub fn export(file: &Saved) -> anyhow::Result<String> {
     Site::of(&scenario.cluster)?;
     let Run { report, statements: Statements { run, told, .. }, .. } = Run::once(&scenario, None);
     let Verdict::Rule(finding) = report.outcome else { anyhow::bail!(refusal()) };
+    let is_command = invariants::of(&scenario.cluster).iter().any(|it| slug(&it.name) == finding.anomaly);
+    anyhow::ensure!(!is_command, "the broken invariant is a command, which a script for psql cannot judge: use `show`");
     let invariant = (finding.checker == "invariant").then_some(&*finding.anomaly);
     let mut failure = Failure::new(&run, isolation, told.as_deref().unwrap_or("[]"), invariant, &finding.message);
     failure.holds_rows = client.story().is_some_and(|story| story.holds_rows);

@@ -9,7 +9,8 @@ use sim_core::host::thread_cpu_us;
 use sim_core::isolation;
 use sim_core::report::{Counts, Report, Undone};
 use sim_core::verdict::Verdict;
-use sim_supervisor::cluster::{Branch, EventKind, Exit, Line, Outcome};
+use sim_supervisor::cluster::{Branch, Destroyed, EventKind, Exit, Line, Outcome};
+use sim_supervisor::stack::{CoreFile, Inspection};
 
 use crate::error::Error;
 use crate::faults::Kind;
@@ -17,7 +18,7 @@ use crate::race::{self, Statements};
 use crate::scenario::Scenario;
 use crate::site::Site;
 use crate::timeline::{Timeline, What, printable};
-use crate::{NAME, account, plan, verdict, worker, workers};
+use crate::{NAME, account, plan, stacks, verdict, worker, workers};
 
 /// How many runs may be filmed to find two that differ.
 const FILMED_RUNS: usize = 4;
@@ -29,6 +30,8 @@ pub(crate) struct Run {
     pub report: Report<Remarks>,
     pub timeline: Timeline,
     pub statements: Statements,
+    pub destroyed: Vec<Destroyed>,
+    pub core: Option<CoreFile>,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -49,52 +52,75 @@ impl Undone for Remarks {
 impl Run {
     /// Plays a failure a second time. A program can escape the supervisor, for example by `rdrand` in code that it unpacks.
     pub fn confirmed(scenario: &Scenario) -> Self {
-        let Self { mut report, timeline, statements } = Self::once(scenario, None);
-        if !report.outcome.is_pass() {
-            let first_failure = report.outcome.clone();
-            let first = RefCell::new(Some(report));
-            report = isolation::twice(|| first.take().unwrap_or_else(|| Self::once(scenario, None).report));
-            if let (Verdict::Determinism(found), Some(failure)) = (&mut report.outcome, first_failure.finding()) {
+        let mut run = Self::once(scenario, None);
+        if !run.report.outcome.is_pass() {
+            let second =
+                Self::or_gave_up(scenario, Self::try_once(scenario, None, Some(stacks::inspection(scenario, &run))));
+            // Only the evidence of the second run is richer.
+            let repeats = second.report.digest == run.report.digest
+                && second.report.outcome.signature() == run.report.outcome.signature();
+            let first_failure = run.report.outcome.clone();
+            if repeats {
+                run = Self {
+                    report: Report { cpu_us: run.report.cpu_us + second.report.cpu_us, ..second.report },
+                    ..second
+                };
+            } else {
+                let reports = RefCell::new(vec![second.report, run.report]);
+                let next = || reports.borrow_mut().pop().unwrap_or_else(|| Self::once(scenario, None).report);
+                run.report = isolation::twice(next);
+            }
+            if let (Verdict::Determinism(found), Some(failure)) = (&mut run.report.outcome, first_failure.finding()) {
                 found.evidence.push(format!("  {}", failure.message));
                 found.evidence.extend(failure.evidence.iter().map(|line| format!("  {line}")));
                 let difference = first_difference(scenario).unwrap_or_else(|error| error.to_string());
                 found.evidence.extend(difference.lines().map(printable));
             }
         }
-        let mut run = Self { report, timeline, statements };
         race::examine(scenario, &mut run);
         run
     }
 
     pub fn once(scenario: &Scenario, branch: Option<Branch>) -> Self {
-        Self::try_once(scenario, branch).unwrap_or_else(|error| {
+        Self::or_gave_up(scenario, Self::try_once(scenario, branch, None))
+    }
+
+    fn or_gave_up(scenario: &Scenario, result: Result<Self, Error>) -> Self {
+        result.unwrap_or_else(|error| {
             let timeline = Timeline::default();
             let outcome = Verdict::GaveUp(verdict::finding("supervisor", "error", &error.to_string(), &timeline));
             Self {
                 report: Report { outcome, ..Report::new(scenario.seed, NAME) },
                 timeline,
                 statements: Statements::default(),
+                destroyed: Vec::new(),
+                core: None,
             }
         })
     }
 
-    fn try_once(scenario: &Scenario, branch: Option<Branch>) -> Result<Self, Error> {
+    pub fn try_once(
+        scenario: &Scenario,
+        branch: Option<Branch>,
+        inspection: Option<Inspection>,
+    ) -> Result<Self, Error> {
         let site = Site::of(&scenario.cluster)?;
         let start_us = thread_cpu_us();
         let mut plan = plan::of(scenario, &site.paths);
-        plan.branch = branch;
+        (plan.branch, plan.inspection) = (branch, inspection);
         let (outcome, worker_us) = worker::play(&plan, &site.disks)?;
         // From here on, each aimed fault names the node that it has hit.
         let scenario = &Scenario { faults: outcome.faults.clone(), ..scenario.clone() };
 
-        let workers = workers::places(&scenario.cluster);
-        let of_history = outcome.clients.iter().enumerate().filter(|(place, _)| !workers.contains(place));
+        let (workers, judges) = (workers::places(&scenario.cluster), outcome.clients.len() - plan.judges.len());
+        let of_history = outcome.clients[..judges].iter().enumerate().filter(|(place, _)| !workers.contains(place));
         let mut history: Vec<&Line> = of_history.flat_map(|(_, client)| &client.output).collect();
         history.sort_by_key(|line| line.time);
         let text: String = history.iter().flat_map(|line| [&line.text, "\n"]).collect();
         let judgement = scenario.cluster.judge()?.check(text.as_bytes());
         let timeline = Timeline::of(scenario, &outcome, &history, judgement.as_ref().ok());
         let mut statements = judgement.as_ref().map(|it| statements_of(it, &timeline)).unwrap_or_default();
+        stacks::add_sources(&mut statements.run, &outcome.sightings.sends);
         let account = judgement.as_ref().map(|it| account::of(scenario, &outcome, it, &timeline)).unwrap_or_default();
         let report = Report {
             outcome: verdict::of(&scenario.cluster, &outcome, &judgement, &account, &timeline, &mut statements),
@@ -110,7 +136,7 @@ impl Run {
             cpu_us: worker_us + thread_cpu_us() - start_us,
             ..Report::new(scenario.seed, NAME)
         };
-        Ok(Self { report, timeline, statements })
+        Ok(Self { report, timeline, statements, destroyed: outcome.destroyed, core: outcome.sightings.core })
     }
 }
 
@@ -157,12 +183,15 @@ fn count(scenario: &Scenario, outcome: &Outcome, timeline: &Timeline, statements
     ];
     faults.extend(outcome.events.iter().filter_map(|event| match event.kind {
         EventKind::Aimed { cue: Some(_), .. } => Some(("fault on cue", 1)),
+        EventKind::ClientStruck { is_kill, .. } => Some((if is_kill { Kind::Kill } else { Kind::Pause }.name(), 1)),
         EventKind::MaintenanceExited { exit: Exit::Code(0), .. } => Some(("maintenance", 1)),
         EventKind::MaintenanceExited { .. } => Some(("failed maintenance", 1)),
         _ => None,
     }));
     if scenario.cluster.file_on_postgres().is_some() {
-        faults.push((Kind::Reset.name(), statements.run.statements().filter(|it| it.is_lost()).count() as u64));
+        let kills = faults.iter().filter(|(name, _)| *name == Kind::Kill.name()).count();
+        let lost = statements.run.statements().filter(|it| it.is_lost()).count();
+        faults.push((Kind::Reset.name(), lost.saturating_sub(kills) as u64));
     }
     let mut faulty_until_us = 0;
     for entry in &timeline.entries {

@@ -88,7 +88,14 @@ fn find(cluster: &Cluster) -> Result<(Paths, Files), Error> {
     let (mut files, mut used, mut shown) = (Files::new(), BTreeSet::new(), BTreeSet::new());
     for name in &cluster.programs {
         let file = if name.contains('/') {
-            folder.join(name)
+            let file = folder.join(name);
+            if is_executable(&file) {
+                let directory = real(&file.with_file_name("."))?;
+                search.push(directory.clone());
+                used.insert(directory.clone());
+                shown.insert(directory);
+            }
+            file
         } else {
             let directory = search.iter().find(|directory| is_executable(&directory.join(name)));
             let hint = cluster.install.as_ref().map_or(String::new(), |how| format!("\n  {}", printable(how)));

@@ -206,7 +206,9 @@ impl Timeline {
             EventKind::FaultEnded { .. } if time_of(outcome, &EventKind::Healed) == Some(micros(time)) => return,
             EventKind::FaultEnded { fault } => match scenario.about(&scenario.faults[fault]) {
                 // These take no time, or a start or a command tells their end.
-                About { kind: Kind::Kill | Kind::PowerLoss | Kind::Reset | Kind::Failover, .. } => return,
+                About { kind: Kind::Kill | Kind::PowerLoss | Kind::Reset | Kind::Failover | Kind::Upgrade, .. } => {
+                    return;
+                }
                 About { node, text, .. } => (node, format!("no longer: {text}"), What::Event),
             },
             EventKind::Aimed { node, is_leader, ref cue, .. } => {
@@ -227,7 +229,9 @@ impl Timeline {
             }
             EventKind::MaintenanceExited { node, exit } => on(node, &format!("ends its maintenance, which {exit}")),
             EventKind::ActionExited { exit, .. } => (None, format!("the command of the failover {exit}"), What::Event),
-            EventKind::ClientExited { exit: Exit::Code(0), .. } => return,
+            // The relay has printed the cue of each blow.
+            EventKind::ClientExited { exit: Exit::Code(0), .. } | EventKind::ClientStruck { .. } => return,
+            EventKind::ClientRestarted { .. } => (None, "a worker starts again".into(), What::Event),
             EventKind::ClientExited { exit, .. } => (None, format!("a client {exit}"), What::Event),
             _ => (None, in_words!("{event:?}"), What::Event),
         };

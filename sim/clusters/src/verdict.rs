@@ -6,10 +6,12 @@
 //! refusal excuses a wrong answer.
 
 use checkers::history::Outcome as Answer;
+use scenarios::file::interleaving::Statement;
+use scenarios::file::slug;
 use sim_clients::{Judgement, Symptom, Verdict as Judged};
 use sim_core::account::{self, Account};
 use sim_core::verdict::{Finding, Verdict};
-use sim_supervisor::cluster::{Ending, Exit, Outcome, Refusals};
+use sim_supervisor::cluster::{Ending, EventKind, Exit, Outcome, Refusals};
 
 use crate::cluster::{Cluster, name};
 use crate::crash::{Unprovoked, begins_panic, reports_exception};
@@ -17,7 +19,7 @@ use crate::plan::{FINAL_CLIENT, FIRST_CLIENT};
 use crate::race::Statements;
 use crate::timeline::{Entry, Timeline, What, printable};
 use crate::vacuity::{self, Vacuity};
-use crate::workers;
+use crate::{invariants, stacks, workers};
 
 /// About how many entries of the time line a finding quotes.
 const QUOTED: usize = 16;
@@ -49,7 +51,30 @@ pub(crate) fn of(
     {
         (verdict, statements.blamed) = of_worker;
     }
+    if verdict.is_pass()
+        && let Some(of_command) = invariants::judge(cluster, outcome, timeline)
+    {
+        (verdict, statements.blamed) =
+            (of_command, statements.run.blame(|it| it.statements.iter().any(Statement::is_lost)));
+    }
+    if let Verdict::Safety(found)
+    | Verdict::Rule(found)
+    | Verdict::Liveness(found)
+    | Verdict::Panic(found)
+    | Verdict::Vacuous(found)
+    | Verdict::GaveUp(found) = &mut verdict
+    {
+        let stacks = stacks::evidence(found, outcome);
+        found.evidence.extend(stacks);
+    }
     if let Verdict::Rule(finding) = &mut verdict {
+        let blows = outcome.events.iter().filter_map(|event| match event.kind {
+            EventKind::ClientStruck { client, .. } => {
+                Some(format!("at {:.6} s, {}", event.time.as_secs_f64(), workers::blow(cluster, client)?))
+            }
+            _ => None,
+        });
+        finding.evidence.extend(blows);
         finding.evidence.extend(statements.run.lines(&statements.blamed).iter().map(|line| printable(line)));
         if timeline.entries.iter().any(|entry| matches!(entry.what, What::Fault { .. } | What::Exit { .. })) {
             finding.evidence.extend(events_among_blamed(timeline, "meanwhile:", |_| false));
@@ -96,9 +121,13 @@ fn with_refusals(mut verdict: Verdict, refusals: &Refusals) -> Verdict {
 
 fn of_ending(ending: &Ending, judgement: &Result<Judgement, sim_clients::Error>, timeline: &Timeline) -> Verdict {
     let judged = judgement.as_ref().map(|judgement| &judgement.verdict);
-    let found = |checker, anomaly, message: &str| finding(checker, anomaly, message, timeline);
+    let found = |checker, anomaly: &str, message: &str| finding(checker, anomaly, message, timeline);
     match (ending, judged) {
         (Ending::GaveUp(why), _) => Verdict::GaveUp(found("supervisor", "limit", why)),
+        (Ending::Broken { node, assertion }, _) => Verdict::Rule(Finding {
+            node: node.map(|node| node as u8 + 1),
+            ..found("assertion", &slug(&assertion.message), &assertion.to_string())
+        }),
         (_, Ok(Judged::Violated(symptom @ Symptom { checker: "invariant" | "assertion", .. }))) => {
             Verdict::Rule(violation(symptom, timeline))
         }
@@ -160,7 +189,15 @@ fn unfinished(ending: &Ending, timeline: &Timeline) -> Verdict {
     let last_exit = entries.iter().rposition(|entry| is_of_host(entry) && matches!(entry.what, What::Exit { .. }));
     let evidence = last_words(&entries[..last_exit.map_or(entries.len(), |last| last + 1)], host);
     let is_news = |line: &&str| !evidence.iter().any(|quoted| quoted.ends_with(&printable(line.trim_start())));
-    let message = ending.to_string().lines().filter(is_news).collect::<Vec<_>>().join(" ");
+    let mut message = ending.to_string().lines().filter(is_news).collect::<Vec<_>>().join(" ");
+    // A sweep shows only the message, and each of its seeds would end in this way.
+    if let (Ending::NeverReady { .. }, Some(last)) = (ending, last_exit) {
+        let life =
+            entries[..last].iter().rev().filter(|entry| is_of_host(entry)).take_while(|it| it.what != What::Start);
+        let mut said = life.filter(|entry| entry.what == What::Log && !entry.text.trim().is_empty());
+        let is_error = |entry: &&Entry| ["error", "fatal"].iter().any(|word| entry.text.to_lowercase().contains(word));
+        message.extend(said.clone().filter(is_error).last().or_else(|| said.next()).map(|it| format!(": {}", it.text)));
+    }
     class(Finding { evidence, node: host.map(|node| node as u8 + 1), ..finding(checker, anomaly, &message, timeline) })
 }
 

@@ -18,7 +18,7 @@ const MAX_DELAY_US: u64 = 50_000;
 /// `None` if the run has not failed, or has failed before its clients began.
 pub(crate) fn estimate(
     scenario: &Scenario,
-    Run { report, timeline, statements }: &Run,
+    Run { report, timeline, statements, .. }: &Run,
     options: &Options,
 ) -> Option<Odds> {
     let found = report.outcome.finding().filter(|_| report.outcome.is_broken())?;

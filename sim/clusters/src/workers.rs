@@ -1,13 +1,15 @@
 //! The workers of an application: how they start, and what their exits mean.
 
+use std::net::Ipv4Addr;
 use std::ops::Range;
+use std::time::Duration;
 
 use scenarios::file::interleaving::{Interleaving, Statement};
 use scenarios::file::{quoted, slug};
 use sim_clients::{Turn, port_of};
 use sim_core::account::{Account, Expectation, Item, ItemKind};
 use sim_core::verdict::{Finding, Verdict};
-use sim_supervisor::cluster::{self as supervised, EventKind, Exit, Lifetime, Line, Outcome};
+use sim_supervisor::cluster::{self as supervised, Blow, EventKind, Exit, Lifetime, Line, Outcome, Printed};
 
 use crate::cluster::{Cluster, shell};
 use crate::postgres;
@@ -21,7 +23,7 @@ pub(crate) const FIRST: usize = 1;
 const QUOTED: usize = 8;
 
 /// With these codes, a shell says that it cannot run or find a program.
-const NOT_STARTED: [Exit; 2] = [Exit::Code(126), Exit::Code(127)];
+pub(crate) const NOT_STARTED: [Exit; 2] = [Exit::Code(126), Exit::Code(127)];
 
 /// The turn and the command of each worker.
 pub(crate) fn of(cluster: &Cluster) -> Vec<(&Turn, &str)> {
@@ -40,16 +42,36 @@ fn name(turn: &Turn) -> String {
 }
 
 /// `like` has the host and the variables of all clients.
-pub(crate) fn client(turn: &Turn, command: &str, like: &supervised::Client) -> supervised::Client {
+pub(crate) fn client(cluster: &Cluster, turn: &Turn, command: &str, like: &supervised::Client) -> supervised::Client {
     let command = shell(&format!("sleep {:.6}\n{command}", turn.start_us as f64 / 1e6));
     let mut client = supervised::Client::new(name(turn), like.address, command);
     client.lifetime = Lifetime::MayFail;
-    client.environment = postgres::variables(port_of(turn.session));
+    client.environment = cluster.file().map(|file| file.environment().clone()).unwrap_or_default();
+    client.environment.extend(postgres::variables(Ipv4Addr::LOCALHOST, port_of(turn.session)));
+    client.blows.extend(turn.cut.and_then(|cut| {
+        let (cue, blow) = (cut.cue(turn.session)?, cut.blow?);
+        Some(Blow { cue, is_kill: blow.is_kill, duration: Duration::from_micros(blow.for_us) })
+    }));
     client.environment.extend(like.environment.get_key_value("SEED").map(|(name, seed)| (name.clone(), seed.clone())));
     client.environment.insert("WORKER".into(), turn.session.to_string());
     // The compiled modules are on the disk of the server, which only that may change.
     client.environment.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
     client
+}
+
+/// The end of what a command has printed, as evidence.
+pub(crate) fn last_lines(printed: &Printed) -> Vec<String> {
+    let mut lines: Vec<&Line> = printed.output.iter().chain(&printed.errors).collect();
+    lines.sort_by_key(|line| line.time);
+    lines[lines.len().saturating_sub(QUOTED)..].iter().map(|line| format!("| {}", printable(&line.text))).collect()
+}
+
+/// Tells how the worker at this place among the clients was struck.
+pub(crate) fn blow(cluster: &Cluster, client: usize) -> Option<String> {
+    let (turn, _) = *of(cluster).get(client.checked_sub(FIRST)?)?;
+    let (cue, blow) = (turn.cut?.cue(turn.session)?, turn.cut?.blow?);
+    let end = if blow.is_kill { "starts again" } else { "goes on" };
+    Some(format!("{cue}, and {end} {:?} later", Duration::from_micros(blow.for_us)))
 }
 
 /// The verdict on the first worker that has failed, or that never reached the database. It comes with the transactions to show.
@@ -65,13 +87,8 @@ pub(crate) fn judge(
         let EventKind::ClientExited { client, exit } = event.kind else { return None };
         let (turn, command) = workers.get(client.checked_sub(FIRST)?)?;
         let statements: Vec<&Statement> = run.statements().filter(|it| it.origin.serial == turn.call.serial).collect();
-        let printed = &outcome.clients[client];
-        let mut lines: Vec<&Line> = printed.output.iter().chain(&printed.errors).collect();
-        lines.sort_by_key(|line| line.time);
-        let evidence =
-            lines[lines.len().saturating_sub(QUOTED)..].iter().map(|line| format!("| {}", printable(&line.text)));
         let found = |anomaly: &str, what: String| Finding {
-            evidence: evidence.collect(),
+            evidence: last_lines(&outcome.clients[client]),
             ..finding("worker", anomaly, &format!("{} {what}", name(turn)), timeline)
         };
         if NOT_STARTED.contains(&exit) {
@@ -82,7 +99,7 @@ pub(crate) fn judge(
             let what = format!("{exit} without sending a statement: it must connect to $DATABASE_URL, without TLS");
             Some((Verdict::Vacuous(found("no-connection", what)), Vec::new()))
         } else if exit == Exit::Code(0)
-            || turn.cut.is_some() && has_given_up(&statements)
+            || turn.cut.is_some_and(|cut| cut.blow.is_none()) && has_given_up(&statements)
             || application.is_excused("worker", &slug(&turn.call.name))
         {
             None

@@ -39,10 +39,11 @@ pub enum FaultName {
     Members,
     Failover,
     Flood,
+    Upgrade,
 }
 
 /// The word, the group and the description of each, in the order of the declaration.
-const TABLE: [(FaultName, &str, Option<FaultName>, &str); 24] = [
+const TABLE: [(FaultName, &str, Option<FaultName>, &str); 25] = [
     (FaultName::Crash, "crash", None, "nodes stop, in any of these ways"),
     (FaultName::Kill, "kill", Some(FaultName::Crash), "a process ends, and its writes stay"),
     (FaultName::Terminate, "terminate", Some(FaultName::Crash), "a process is asked to shut down"),
@@ -67,6 +68,7 @@ const TABLE: [(FaultName, &str, Option<FaultName>, &str); 24] = [
     (FaultName::Members, "members", None, "nodes join, leave or are replaced"),
     (FaultName::Failover, "failover", None, "a node is lost, and another promoted"),
     (FaultName::Flood, "flood", None, "idle connections use up open files"),
+    (FaultName::Upgrade, "upgrade", None, "nodes restart with a newer program"),
 ];
 
 const ALIASES: [(&str, FaultName); 4] = [

@@ -18,6 +18,6 @@ pub(crate) fn main<S: System<Overrides = Overrides<F>>, F: FaultKind>(
     branching: Branching<S>,
 ) -> ExitCode {
     let about = "Tests a system on simulated hardware that fails. The same seed always plays the same universe";
-    let adapter = Adapter::new(about, &[Flag::Ops], names(&F::named()), overrides, branching);
+    let adapter = Adapter::new(about, &[Flag::Ops], names(&F::named()), overrides, branching).with_probes();
     CommandLine::new(clap::Command::new("sim-kit").about(about), Subjects::new(adapter)).main()
 }

@@ -9,6 +9,8 @@
 //! Both modules have a function `main`, which is a whole command line, and a function `test` for `cargo test`. The page
 //! `docs/simulator/library.md` of the repository has a tutorial.
 //!
+//! Your code can mark rare places with [`probe!`], and do something unlikely where [`buggify`] says so.
+//!
 //! Each of the two modules turns its trait into a [`sim_core::System`], so sweeps, traces and shrinking are those of the
 //! simulator's core.
 
@@ -16,6 +18,7 @@
 
 mod cli;
 mod disk;
+mod hooks;
 pub mod nodes;
 mod overrides;
 mod simulated;
@@ -24,6 +27,8 @@ mod testing;
 pub mod workloads;
 
 pub use disk::{Disk, File};
+pub use engine_base::probe;
+pub use hooks::buggify;
 pub use testing::Failure;
 
 /// What the code under test returns. `?` converts any error into it.

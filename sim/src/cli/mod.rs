@@ -23,7 +23,7 @@ const EXAMPLES: &str = "Examples:
 
 const TASKS: [(Task, &[&str]); 4] = [
     (Task::Search, &["model", "probes"]),
-    (Task::Explain, &["live", "film", "diff"]),
+    (Task::Explain, &["live", "film", "diff", "core"]),
     (Task::Own, &["new", "levels", "export", "exec", "crash", "real"]),
     (Task::LookUp, &["faults", "workloads", "schema"]),
 ];
@@ -74,7 +74,15 @@ fn run(matches: &ArgMatches) -> anyhow::Result<u8> {
         Command::Model(arguments) => model::run(&arguments),
         Command::Real(arguments) => real::run(&arguments),
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-        Command::Supervised(command) => Ok(command.run()?),
+        Command::Supervised(command) => {
+            if let sim_supervisor::Command::Core(arguments) = &command {
+                let trace = sim_core::saved::Saved::read(&arguments.path)?;
+                if trace.system() == sim_clusters::NAME {
+                    return sim_clusters::write_core(&trace, arguments).map(|()| 0);
+                }
+            }
+            Ok(command.run()?)
+        }
     }
 }
 

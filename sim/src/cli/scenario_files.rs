@@ -35,6 +35,9 @@ pub(crate) enum Command {
         /// The file to write, which must not exist
         #[arg(default_value = "scenario.toml")]
         path: PathBuf,
+        /// What the file tests
+        #[arg(long, value_enum, default_value_t = Template::Scripts)]
+        kind: Template,
     },
     /// Sweep a scenario file at each isolation level, and tell at which ones its rules hold
     Levels(Levels),
@@ -46,6 +49,16 @@ pub(crate) enum Command {
         #[arg(long, short, value_name = "PATH")]
         out: PathBuf,
     },
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Template {
+    /// Transactions in SQL, on Orrery or on PostgreSQL
+    Scripts,
+    /// The programs of your application, on PostgreSQL
+    Workers,
+    /// Your own servers, under faults of their disks, their network and their clocks
+    Cluster,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -99,11 +112,16 @@ impl Command {
     /// Returns the exit code.
     pub(crate) fn run(self) -> anyhow::Result<u8> {
         match self {
-            Self::New { path } => {
+            Self::New { path, kind } => {
                 let name = path.display();
                 ensure!(!path.exists(), "{name} exists already: name another file");
-                files::write(&path, file::EXAMPLE.replace("THIS-FILE", &name.to_string()).as_bytes())?;
-                print(&format!("wrote {name}; try it: {} levels {name}\n", program::command()))?;
+                let (template, command) = match kind {
+                    Template::Scripts => (file::EXAMPLE, "levels"),
+                    Template::Workers => (include_str!("workers.toml"), "sweep --seeds 0..20 --scenario"),
+                    Template::Cluster => (include_str!("cluster.toml"), "sweep --seeds 0..20 --scenario"),
+                };
+                files::write(&path, template.replace("THIS-FILE", &name.to_string()).as_bytes())?;
+                print(&format!("wrote {name}; try it: {} {command} {}\n", program::command(), program::word(&path)))?;
             }
             Self::Levels(levels) => return levels.run(),
             Self::Export { path, out } => {

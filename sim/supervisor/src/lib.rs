@@ -10,13 +10,14 @@
 //! | `contents`, `tree`, `recording` | a file and a directory as data, and the changes that a run has made to them |
 //! | `processor` | the one processor that programs see, and what the supervisor knows about machine code |
 //! | `run`, `film`, `refusal` | what a run gets and gives, the list of its calls, and those that were refused |
+//! | [`stack`], `assertions` | where its threads stand, and what its programs say about themselves |
 //! | `view`, `dependencies` | the files that a run sees, and what a trace records of its machine |
 //! | `tracer` | schedules the threads, and imitates their calls |
 //! | `sandbox` | starts the tracer in namespaces of its own |
 //! | `crash` | makes the images that a power loss could leave of a recording, and judges and shrinks them |
 //! | [`cluster`] | plays several servers and their clients under the faults of a plan |
 //! | `worker` | plays a run in a new process, for callers with threads |
-//! | `cli` | `sim exec` and `sim crash` |
+//! | `cli` | `sim exec`, `sim crash` and `sim core` |
 //!
 //! On other systems than Linux on x86-64, this crate is empty.
 
@@ -28,6 +29,7 @@
     reason = "the programs are real, and so are their files"
 )]
 
+mod assertions;
 mod cache;
 mod cli;
 pub mod cluster;
@@ -43,6 +45,7 @@ mod recording;
 mod refusal;
 mod run;
 mod sandbox;
+pub mod stack;
 mod tracer;
 mod tree;
 #[doc(hidden)]
@@ -50,6 +53,6 @@ pub mod view;
 #[doc(hidden)]
 pub mod worker;
 
-pub use cli::{Command, add_subjects, main, run_as_worker};
+pub use cli::{Command, CoreArguments, add_subjects, main, run_as_worker};
 pub use error::Error;
 pub use film::{compare as compare_films, diff, is_film};

@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::assertions::{Assertions, Broken};
 use crate::dependencies::Opened;
 use crate::recording::{Boot, Fault, Recording};
 use crate::refusal::Refusals;
+use crate::stack::{Inspection, Sightings};
 use crate::tree::Tree;
 
 /// With the files of the machine, this decides a run.
@@ -27,6 +29,7 @@ pub struct Run<'a> {
     pub is_filmed: bool,
     /// Whether the output of the program goes to that of the supervisor.
     pub is_heard: bool,
+    pub inspection: Option<&'a Inspection>,
 }
 
 pub struct Surroundings {
@@ -73,6 +76,8 @@ pub struct Outcome {
     pub refusals: Refusals,
     pub film: Option<String>,
     pub recording: Option<Recording>,
+    pub assertions: Assertions,
+    pub sightings: Sightings,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,6 +85,8 @@ pub struct Outcome {
 pub enum Ending {
     Exited(i32),
     Killed(i32),
+    /// The program has reported that one of its own assertions does not hold.
+    Broken(Broken),
     TimeIsUp,
     /// All threads wait, and none has a deadline.
     Stuck(Vec<String>),
@@ -101,6 +108,7 @@ impl fmt::Display for Ending {
         match self {
             Self::Exited(code) => write!(f, "it exited with code {code}"),
             Self::Killed(signal) => write!(f, "it was killed by signal {signal}"),
+            Self::Broken(broken) => broken.fmt(f),
             Self::TimeIsUp => write!(f, "it still ran at the limit of virtual time"),
             Self::Stuck(threads) => write!(f, "all its threads wait for ever: {}", threads.join(", ")),
             Self::Spins(thread) => write!(

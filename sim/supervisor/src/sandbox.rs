@@ -23,6 +23,7 @@ use serde::de::DeserializeOwned;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
 use crate::run::{Outcome, Run, Surroundings};
+use crate::tracer::Inspector;
 use crate::view::{self, ALLOW_NAMESPACES, Files, View, WORKING_DIRECTORY, conda};
 use crate::{kernel, tracer};
 
@@ -33,7 +34,9 @@ pub fn play(run: &Run<'_>) -> Result<Outcome, Error> {
     let Surroundings { working_directory, shown, search, opened, .. } = run.surroundings;
     let disks = run.data.iter().map(|data| (data.path, data.contents)).collect();
     let files = Files { working_directory, shown, search, disks };
-    let mut outcome = isolate(&files, run.boot, |view| tracer::trace(run, view))?;
+    let inspector = run.inspection.map(Inspector::new).transpose()?;
+    let mut outcome = isolate(&files, run.boot, |view| tracer::trace(run, view, inspector.as_ref()))?;
+    inspector.map_or(Ok(()), |inspector| inspector.save_core(&outcome.sightings))?;
     opened.borrow_mut().extend(std::mem::take(&mut outcome.opened));
     Ok(outcome)
 }

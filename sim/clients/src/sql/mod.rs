@@ -29,7 +29,7 @@ use std::time::Instant;
 
 use commands::files;
 use scenarios::file::interleaving::Origin;
-use scenarios::file::{Application, Mistake, Objection, ObjectionKind, ScenarioFile, real};
+use scenarios::file::{Application, ClientFaults, Mistake, Objection, ObjectionKind, ScenarioFile, real};
 use sim_core::account::Account;
 use sim_core::directed::Ability;
 
@@ -122,7 +122,11 @@ fn set_up(job: &Job, application: &Application) -> Result<(), Stop> {
 
 fn work(job: &Job, file: &ScenarioFile) -> Result<(), Stop> {
     // A trace of an earlier version has no story.
-    let story = &job.client.story.clone().unwrap_or_else(|| job.client.draw_story(file, job.seed, job.duration, false));
+    let story = &job
+        .client
+        .story
+        .clone()
+        .unwrap_or_else(|| job.client.draw_story(file, job.seed, job.duration, ClientFaults::default()));
     let watcher = Watcher::new(job, file.application());
     if !file.workers().is_empty() {
         return watcher.during(|| {

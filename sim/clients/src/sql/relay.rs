@@ -1,5 +1,5 @@
 //! Stands between the workers of an application and PostgreSQL. It does for their statements what [`scripts`](super::scripts) does
-//! for its own: holds them back, cuts connections at commits, prints them, and has the invariants checked.
+//! for its own: holds them back, cuts connections at commits, has workers struck there, prints them, and has the invariants checked.
 //!
 //! Each worker has a [port](port_of) of its own, which tells whose connection it is. Each connection has a thread for each direction.
 //! The bytes pass unchanged, except that encryption is declined and the login gets the isolation level of the file.
@@ -17,7 +17,7 @@ use scenarios::file::interleaving::{Origin, Reply, Statement};
 
 use super::commits::{Ended, Transaction};
 use super::cuts::Forecast;
-use super::story::{Progress, Story};
+use super::story::{Cut, Progress, Story};
 use super::tap::{Answered, Tap};
 use super::watcher::{Watcher, lock};
 use crate::history::Event;
@@ -113,6 +113,7 @@ struct Running {
     statement: Statement,
     /// Whether the program must not get the answer.
     is_cut: bool,
+    at_answer: Option<Cut>,
 }
 
 impl Connection<'_, '_, '_> {
@@ -132,8 +133,13 @@ impl Connection<'_, '_, '_> {
                 drop(state);
                 let (hold_us, cut) = lock(&self.worker.progress).count(commits);
                 std::thread::sleep(Duration::from_micros(hold_us));
-                self.begin(&mut lock(&self.state), &sql, cut.is_some());
-                if cut.is_some_and(|cut| !cut.is_after) {
+                let (after, before) = (cut.filter(|cut| cut.is_after), cut.filter(|cut| !cut.is_after));
+                self.give_cue(before);
+                // The worker has already sent the statement, so here it waits in its place.
+                let pause = before.and_then(|cut| cut.blow).filter(|blow| !blow.is_kill);
+                std::thread::sleep(Duration::from_micros(pause.map_or(0, |pause| pause.for_us)));
+                self.begin(&mut lock(&self.state), &sql, cut.is_some_and(|cut| cut.ends_connection()), after);
+                if before.is_some_and(|cut| cut.ends_connection()) {
                     return Ok(());
                 }
             }
@@ -153,11 +159,12 @@ impl Connection<'_, '_, '_> {
                 bytes.extend_from_slice(if is_cut { &[] } else { &message });
                 let decoded = Backend::decode(&mut message).ok().flatten();
                 let Some(answered) = decoded.and_then(|message| state.tap.receive(message)) else { continue };
+                self.give_cue(state.running.as_ref().and_then(|running| running.at_answer));
                 let ended = self.end(&mut state, Some(answered));
                 // A request that was sent early is neither held nor cut.
                 if let Some(sql) = state.tap.current().filter(|_| !is_cut) {
                     state.forecast.follow(&sql);
-                    self.begin(&mut state, &sql, false);
+                    self.begin(&mut state, &sql, false, None);
                 }
                 drop(state);
                 if let Some((statement, ended)) = ended
@@ -173,19 +180,25 @@ impl Connection<'_, '_, '_> {
         }
     }
 
-    fn begin(&self, state: &mut State, sql: &str, is_cut: bool) {
+    fn give_cue(&self, cut: Option<Cut>) {
+        if let Some(cue) = cut.and_then(|cut| cut.cue(self.event.process % CONNECTION_STEP as u32)) {
+            commands::output::say_aside(&(cue + "\n"));
+        }
+    }
+
+    fn begin(&self, state: &mut State, sql: &str, is_cut: bool, at_answer: Option<Cut>) {
         let (turn, mut origin) = (lock(&self.worker.progress).turn, Origin::default());
         (origin.client, origin.serial, origin.is_worker) = (turn.session.into(), turn.call.serial, true);
         origin.name.clone_from(&turn.call.name);
         origin.part = *state.part.get_or_insert_with(|| self.worker.parts.fetch_add(1, Ordering::Relaxed));
         let statement = Statement::new(origin, self.event.process.into(), sql, self.watcher.now_ns());
         self.watcher.begin(&self.event, &statement, state.tap.process);
-        state.running = Some(Running { statement, is_cut });
+        state.running = Some(Running { statement, is_cut, at_answer });
     }
 
     /// Ends the running statement, with or without the server's answer.
     fn end(&self, state: &mut State, answered: Option<Answered>) -> Option<(Statement, Ended)> {
-        let Running { mut statement, is_cut } = state.running.take()?;
+        let Running { mut statement, is_cut, .. } = state.running.take()?;
         let lost = || (Err(Failure::Unknown { reason: "the connection is lost".to_owned() }), false);
         let answer = answered.map_or_else(lost, |it| (it.result.map_err(Failure::Failed), it.status != Status::Idle));
         let ended = state.transaction.follow(&answer.0, answer.1);

@@ -3,7 +3,7 @@
 //! A race needs one transaction to overtake another between two statements. So turns begin in rounds, and statements are *held* for
 //! far longer than the database takes for them. The holds then decide the order, and it stays when shrinking removes other turns.
 
-use scenarios::file::{Call, ScenarioFile};
+use scenarios::file::{Call, ClientFaults, ScenarioFile};
 use serde::{Deserialize, Serialize};
 use sim_hardware::draw::{Dice, below};
 
@@ -55,7 +55,7 @@ pub struct Turn {
     pub cut: Option<Cut>,
 }
 
-/// The connection is lost at a statement that commits a write.
+/// A fault at a statement that commits a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -64,6 +64,49 @@ pub struct Cut {
     pub commit: u32,
     /// Whether the database gets the statement, so that only its answer is lost.
     pub is_after: bool,
+    /// Without one, the connection is lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blow: Option<Blow>,
+}
+
+/// What happens to a worker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Blow {
+    /// If true, it is killed, and starts again after this time. Otherwise it stands still for so long, and keeps its connections.
+    pub is_kill: bool,
+    pub for_us: u64,
+}
+
+impl Cut {
+    pub fn ends_connection(&self) -> bool {
+        self.blow.is_none_or(|blow| blow.is_kill)
+    }
+
+    /// What the relay prints at this moment, so that the supervisor strikes the worker. `None` for a lost connection.
+    pub fn cue(&self, session: u32) -> Option<String> {
+        let deed = if self.blow?.is_kill { "killed" } else { "paused" };
+        let moment = if self.is_after { "between a commit and its answer" } else { "before a commit" };
+        Some(format!("worker {session} is {deed} {moment}"))
+    }
+
+    /// Half of the seeds that may do so strike half of their workers, mostly at their first commits.
+    fn draw_blow(seed: u64, worker: u64, faults: ClientFaults) -> Option<Self> {
+        let dice = &mut Dice::of([seed, DICE, 2, worker]);
+        if !(faults.kill || faults.pause) || below(&mut Dice::of([seed, DICE, 3, 0]), 2) == 0 || below(dice, 2) == 0 {
+            return None;
+        }
+        let is_kill = faults.kill && (below(dice, 3) > 0 || !faults.pause);
+        // The longest time outlasts the usual leases and timeouts of 30 seconds.
+        let for_us = [1_000, 100_000, 2_000_000, 40_000_000][below(dice, 4) as usize];
+        let bound = [1, 2, 2, 4, 8][below(dice, 5) as usize];
+        Some(Self {
+            commit: below(dice, bound) as u32,
+            is_after: below(dice, 2) == 0,
+            blow: Some(Blow { is_kill, for_us }),
+        })
+    }
 }
 
 /// What a seed may not choose.
@@ -72,7 +115,7 @@ pub struct Frame {
     pub turns: usize,
     /// The time that the turns should fill. Without it, the rounds follow each other closely.
     pub duration_us: Option<u64>,
-    pub allows_cuts: bool,
+    pub faults: ClientFaults,
     pub allows_row_holds: bool,
 }
 
@@ -87,7 +130,7 @@ impl Story {
         let per_round = frame.sessions as usize * burst;
         let busy_us = burst as u64 * (4 * scale_us + 10_000);
         let round_us = frame.duration_us.map_or(busy_us, |us| us / frame.turns.div_ceil(per_round) as u64);
-        let cut_percent = match (frame.allows_cuts && below(dice, 3) == 0, has_workers) {
+        let cut_percent = match (frame.faults.reset && below(dice, 3) == 0, has_workers) {
             (false, _) => 0,
             (true, false) => 10,
             (true, true) => 40,
@@ -101,9 +144,15 @@ impl Story {
                 if is_together || number < per_round { hold(dice, scale_us) } else { below(dice, round_us.max(1)) };
             let holds = if has_workers { HOLDS_OF_WORKER } else { HOLDS_OF_SCRIPT };
             let holds_us = (0..holds).filter(|_| scale_us > 0).map(|_| hold(dice, scale_us)).collect();
-            let cut = Cut { commit: below(dice, if has_workers { 4 } else { 1 }) as u32, is_after: below(dice, 3) > 0 };
+            let cut = Cut {
+                commit: below(dice, if has_workers { 4 } else { 1 }) as u32,
+                is_after: below(dice, 3) > 0,
+                blow: None,
+            };
             let start_us = FIRST_ROUND_US + (number / per_round) as u64 * round_us + offset_us;
-            Turn { session, start_us, call, holds_us, cut: (below(dice, 100) < cut_percent).then_some(cut) }
+            let cut = (below(dice, 100) < cut_percent).then_some(cut);
+            let blow = || Cut::draw_blow(seed, number as u64, frame.faults).filter(|_| has_workers);
+            Turn { session, start_us, call, holds_us, cut: cut.or_else(blow) }
         };
         let turns = sessions().zip(file.draw_calls(seed, sessions())).enumerate().map(turn).collect();
         Self { turns, holds_rows: frame.allows_row_holds && below(dice, 3) == 0, is_shrunk: false }
@@ -114,7 +163,11 @@ impl Story {
         if !(1..=MAX_TURNS).contains(&self.turns.len()) {
             return Err(format!("a story has 1 to {MAX_TURNS} turns, and not {}", self.turns.len()));
         }
-        for Turn { session, start_us, call, holds_us, .. } in &self.turns {
+        for Turn { session, start_us, call, holds_us, cut } in &self.turns {
+            let blow = cut.and_then(|cut| cut.blow);
+            if blow.is_some_and(|blow| blow.for_us > DAY_US || file.workers().is_empty()) {
+                return Err(format!("turn {} can have a `blow` only as a worker, and for at most a day", call.serial));
+            }
             if !(1..=max_sessions).contains(session) || holds_us.iter().chain([start_us]).any(|us| *us > DAY_US) {
                 return Err(format!(
                     "turn {} needs a session from 1 to {max_sessions}, and times within a day",

@@ -28,6 +28,9 @@ impl Draft<'_> {
         if !cluster.cues.is_empty() {
             rare.push(Cue::Line(self.choose(&cluster.cues)));
         }
+        if !cluster.reach.is_empty() {
+            rare.push(Cue::Probe(self.choose(&cluster.reach)));
+        }
         if cluster.has_maintenance() {
             rare.push(Cue::Maintenance);
         }

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use scenarios::file::IsolationLevel;
+use scenarios::file::{ClientFaults, IsolationLevel};
 use sim_core::hardware::draw::{Dice, Draw as _, MILLION, below, chance};
 use sim_core::hardware::streams::stream;
 use sim_supervisor::cluster::{Action, DiskCall, DiskFailure, Fault, FaultKind};
@@ -32,8 +32,12 @@ const SPAN_US: u64 = 2_500_000;
 pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenario {
     let draft = |name| Draft::new(seed, name, cluster);
     let is_on = |kind: &Kind| chance(&mut stream(seed, kind.name(), 1), MILLION / 2);
-    let kinds: BTreeSet<Kind> = cluster.faults.iter().copied().filter(is_on).collect();
-    let kinds = if kinds.is_empty() { &cluster.faults } else { &kinds };
+    let mut kinds: BTreeSet<Kind> = cluster.faults.iter().copied().filter(is_on).collect();
+    if kinds.is_empty() {
+        kinds.clone_from(&cluster.faults);
+    }
+    // A file with an upgrade is there to test it.
+    kinds.extend(cluster.faults.get(&Kind::Upgrade));
     let mut chase = draft("chase");
     let theme = chase.chasing_kind().map(|kind| chase.chase(kind)).or_else(|| draft("comeback").perhaps_comeback());
     let has_theme = theme.is_some();
@@ -75,8 +79,9 @@ pub(crate) fn draw(seed: u64, cluster: &Arc<Cluster>, hashes: &Hashes) -> Scenar
 /// Writes the story of a scenario file into the cluster, and the level if its files leave that open. So a trace names its level, and
 /// an older trace that names none still runs as SERIALIZABLE.
 fn with_choices(cluster: &Arc<Cluster>, seed: u64, level: IsolationLevel) -> Arc<Cluster> {
-    let (duration, allows_cuts) = (Duration::from_micros(cluster.duration_us), cluster.faults.contains(&Kind::Reset));
-    let client = cluster.built_in_client().and_then(|client| client.with_drawn_story(seed, duration, allows_cuts));
+    let (duration, has) = (Duration::from_micros(cluster.duration_us), |kind| cluster.faults.contains(&kind));
+    let faults = ClientFaults { reset: has(Kind::Reset), kill: has(Kind::Kill), pause: has(Kind::Pause) };
+    let client = cluster.built_in_client().and_then(|client| client.with_drawn_story(seed, duration, faults));
     let with_level = |client: sim_clients::Client| client.with_drawn_isolation(level).unwrap_or(client);
     client.map_or_else(|| Arc::clone(cluster), |client| Arc::new(cluster.with_client(with_level(client))))
 }
@@ -167,6 +172,7 @@ impl<'a> Draft<'a> {
                 vec![brief.of(self.choose(&[jump, drift]))]
             }
             Kind::Starve => on(&some, lasting, &|node| FaultKind::Starve { node, ppm: ppm / 20, longest }),
+            Kind::Upgrade => self.rolling_upgrade(all),
             Kind::Failover => {
                 let Failover { lose, on, command } = self.cluster.failover.as_ref().expect("the file was checked");
                 vec![
@@ -175,6 +181,19 @@ impl<'a> Draft<'a> {
                 ]
             }
         }
+    }
+
+    /// Upgrades one node after the other, in any order. A quarter of the seeds stops early, so that the last reads meet both programs.
+    fn rolling_upgrade(&mut self, mut nodes: Vec<usize>) -> Vec<Fault> {
+        let count = if self.below(4) == 0 { 1 + self.below(nodes.len() as u64) } else { nodes.len() as u64 };
+        let turn_us = (self.cluster.duration_us - self.calm_us()) / (count + 1);
+        let upgrade = |turn| {
+            let node = nodes.swap_remove(self.below(nodes.len() as u64) as usize);
+            let at_us = self.calm_us() + turn * turn_us + self.below(turn_us / 2);
+            Span { at_us, for_us: 1 + self.below(turn_us / 2) }
+                .of(FaultKind::Upgrade { node, is_graceful: self.below(3) > 0 })
+        };
+        (0..count).map(upgrade).collect()
     }
 
     /// Nodes may crash again while they recover. That takes only milliseconds, so a random time would miss it. The time of the
@@ -269,7 +288,7 @@ mod tests {
         for nodes in ["count = 1", "count = 2", "count = 9"] {
             for (kind, seeds) in seeds_by_kind("count = 5", nodes) {
                 assert!(
-                    if kind.is_destructive() { seeds == 0 } else { (15..85).contains(&seeds) },
+                    if kind.is_destructive() || kind == Kind::Upgrade { seeds == 0 } else { (15..85).contains(&seeds) },
                     "{kind:?}: {seeds}"
                 );
             }

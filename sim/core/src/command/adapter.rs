@@ -71,6 +71,7 @@ pub(super) struct Offer {
     pub faults: Vec<FaultName>,
     pub ability: Ability,
     pub is_instrumented: bool,
+    has_probes: bool,
     /// Only a subject with [its own subcommand](Adapter::of_subcommand) has it.
     pub subcommand_advice: Option<&'static str>,
     pub is_its_file: Option<fn(&[u8]) -> bool>,
@@ -82,7 +83,7 @@ pub(super) struct Offer {
 
 impl Offer {
     pub fn probes(&self) -> Vec<&'static Probe> {
-        probe::all().into_iter().filter(|probe| self.is_instrumented && (self.ability.runs_probe)(probe)).collect()
+        probe::all().into_iter().filter(|probe| self.has_probes && (self.ability.runs_probe)(probe)).collect()
     }
 }
 
@@ -107,6 +108,7 @@ impl<S: System> Adapter<S> {
                 faults,
                 ability: Ability::of::<S>(),
                 is_instrumented: false,
+                has_probes: false,
                 subcommand_advice: None,
                 is_its_file: None,
                 database: None,
@@ -139,6 +141,13 @@ impl<S: System> Adapter<S> {
     #[must_use]
     pub fn instrumented(mut self) -> Self {
         self.offer.is_instrumented = true;
+        self.with_probes()
+    }
+
+    /// Says that the code under test may have probes, but no log.
+    #[must_use]
+    pub fn with_probes(mut self) -> Self {
+        self.offer.has_probes = true;
         self
     }
 

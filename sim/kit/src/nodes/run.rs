@@ -24,6 +24,7 @@ const FIRST_FINAL_NUMBER: u32 = 1_000_000;
 
 pub(super) fn play<N: Node>(scenario: &Scenario<Request<N>>, purpose: Purpose) -> Played<()> {
     let start_us = thread_cpu_us();
+    crate::hooks::begin_universe(scenario.seed);
     let mut world = World::<N>::new(scenario, Record::new(purpose, scenario.fork));
     let mut second_opinions = None;
     // The panics of nodes are caught where they are called. This is for a user's own workload.
@@ -43,6 +44,7 @@ pub(super) fn play<N: Node>(scenario: &Scenario<Request<N>>, purpose: Purpose) -
         outcome,
         checks: vec![(N::Workload::NAME.into(), comparisons)],
         cpu_us: thread_cpu_us() - start_us,
+        probes: engine_base::probe::counts().into_iter().map(|(name, hits)| (name.into(), hits)).collect(),
         ..Report::new(scenario.seed, N::Workload::NAME)
     });
     played.report.checks.extend(second_opinions.map(|count| (second_opinion::NAME.into(), count)));

@@ -72,8 +72,8 @@ impl<N: Node> System for Nodes<N> {
         overrides.to_string()
     }
 
-    fn has_probe(_: &Probe) -> bool {
-        false
+    fn has_probe(probe: &Probe) -> bool {
+        crate::hooks::is_of_user(probe)
     }
 }
 

@@ -64,7 +64,10 @@ impl<E: Engine> System for Storage<E> {
 
     fn play(scenario: &Scenario, purpose: Purpose) -> Played<()> {
         let subject = Subject { name: Self::NAME, checkers: &run::CHECKERS, stack_bytes: STACK_BYTES };
-        machine::play(subject, scenario, purpose, async |machine, plan| run::run::<E>(&machine, &plan.lives).await)
+        machine::play(subject, scenario, purpose, async |machine, plan| {
+            crate::hooks::begin_universe(plan.seed);
+            run::run::<E>(&machine, &plan.lives).await
+        })
     }
 
     fn size(scenario: &Scenario, _: &Report) -> Size {
@@ -88,8 +91,8 @@ impl<E: Engine> System for Storage<E> {
         overrides.allowed(E::FAULTS).iter().flat_map(|fault| machine::expected_counts(fault.shared_name())).collect()
     }
 
-    fn has_probe(_: &Probe) -> bool {
-        false
+    fn has_probe(probe: &Probe) -> bool {
+        crate::hooks::is_of_user(probe)
     }
 }
 

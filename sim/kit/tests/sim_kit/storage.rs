@@ -18,6 +18,7 @@ const NO_DIRECTORY_SYNC_UNDER_KILLS: u8 = 6;
 const UNWRAPS_UNDER_POWER_LOSS: u8 = 7;
 const UNWRAPS: u8 = 8;
 const UNDER_DAMAGE: u8 = 9;
+const WRONG_IN_A_RARE_BRANCH: u8 = 10;
 
 struct Snapshots<const KIND: u8> {
     disk: Disk,
@@ -72,6 +73,7 @@ impl<const KIND: u8> Engine for Snapshots<KIND> {
         }
         match KIND {
             _ if !durable => {}
+            WRONG_IN_A_RARE_BRANCH if sim_kit::buggify("save later") => sim_kit::probe!("a commit is not saved"),
             IGNORES_ERRORS => drop(self.save()),
             UNWRAPS | UNWRAPS_UNDER_POWER_LOSS => self.save().unwrap(),
             _ => self.save()?,
@@ -112,6 +114,12 @@ fn each_mistake_has_its_verdict() {
     assert_found(first_failure::<Snapshots<SCANS_TOO_FAR>>(0..40), "safety/reads/wrong-data");
     assert_found(first_failure::<Snapshots<IGNORES_ERRORS>>(0..40), "safety/recovery/lost");
     assert_found(first_failure::<Snapshots<UNDER_DAMAGE>>(0..40), "safety/recovery/corrupt");
+}
+
+#[test]
+fn only_some_seeds_take_a_buggified_branch() {
+    let fails = |seed: &u64| first_failure::<Snapshots<WRONG_IN_A_RARE_BRANCH>>(*seed..seed + 1).is_some();
+    assert!((1..20).contains(&(0..40).filter(fails).count()));
 }
 
 #[test]

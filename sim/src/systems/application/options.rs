@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
 use commands::files;
-use scenarios::file::{IsolationLevel, ScenarioFile, parse_duration};
+use scenarios::file::{ClientFaults, IsolationLevel, ScenarioFile, parse_duration};
 use scenarios::streams::stream;
 use serde::{Deserialize, Serialize};
 use sim_clients::{Frame, Story};
@@ -108,12 +108,13 @@ impl Overrides {
             IsolationLevel::ALL[below(random, IsolationLevel::ALL.len() as u64) as usize],
             2 + below(random, 3) as u32,
         );
+        let reset = self.cluster.faults != Some(FaultsMode::None)
+                && self.cluster.only().is_none_or(|names| names.contains(&FaultName::Reset));
         let frame = Frame {
             sessions: self.clients.unwrap_or(clients),
             turns: self.ops.unwrap_or(TURNS),
             duration_us: Some(cluster.duration().as_micros() as u64),
-            allows_cuts: self.cluster.faults != Some(FaultsMode::None)
-                && self.cluster.only().is_none_or(|names| names.contains(&FaultName::Reset)),
+            faults: ClientFaults { reset, ..ClientFaults::default() },
             allows_row_holds: false,
         };
         Scenario { story: Story::draw(&file, seed, &frame), cluster, file, isolation: self.isolation.unwrap_or(level) }

@@ -15,11 +15,12 @@ use sim_hardware::faults::{FaultName, Selection};
 use super::job::{Job, Program, Word};
 use super::sweep::Seeds;
 use super::system::{Answer, Crash};
-use super::{LIMIT, Verdict, indented, resolve};
+use super::{LIMIT, Verdict, indented, resolve, untested};
 use crate::crash::{Check, Fate, Finding, Kind, Plan, Report, Search, Stop};
 use crate::error::{Context, Error};
 use crate::recording::{Fault, Model, Names, ZeroTails};
 use crate::run::Run;
+use crate::stack::{CoreFile, CoreRequest};
 
 const AFTER_HELP: &str = "The program prints a line for each write that it has acknowledged. The check reads these lines from \
 standard input, opens the data, and exits with 0 if all is well, 10 if a write is lost, and 11 if the data is corrupt. Any other \
@@ -28,6 +29,8 @@ end means that the database does not start.\n\nExit codes: 0 pass, 1 an image fa
 
 /// How many calls of a power loss the text shows.
 const CALLS: usize = 12;
+/// How many frames it shows of a change that was destroyed.
+const FRAMES: usize = 3;
 
 /// The power fails in each search, so that name adds no fault.
 pub(super) const FAULTS: [(Option<Fault>, FaultName); 6] = [
@@ -128,7 +131,7 @@ impl Arguments {
         commands::output::say(&if json {
             format!("{:#}\n", json!(searched))
         } else {
-            searched.text(&self.options, folder)
+            untested(&job.program.account(&searched.report.assertions)) + &searched.text(&self.options, folder)
         });
         for (number, finding) in searched.report.findings.iter().enumerate() {
             if let Some(place) = place(folder, number, finding) {
@@ -150,6 +153,28 @@ pub(super) struct Searched {
 
 impl Options {
     pub(super) fn search(&self, job: &Job, run: Run<'_>, twice: bool, progress: &Progress) -> Result<Searched, Error> {
+        self.search_for(job, run, twice, progress, None)
+    }
+
+    /// Searches, and writes a core file of the run of the first finding. Also returns the digest of the search.
+    pub(super) fn write_core(
+        &self,
+        job: &Job,
+        run: Run<'_>,
+        request: CoreRequest,
+    ) -> Result<(Option<CoreFile>, u64), Error> {
+        let Searched { report, .. } = self.search_for(job, run, false, &Progress::silent(), Some(request))?;
+        Ok((report.core, report.digest))
+    }
+
+    fn search_for(
+        &self,
+        job: &Job,
+        run: Run<'_>,
+        twice: bool,
+        progress: &Progress,
+        core: Option<CoreRequest>,
+    ) -> Result<Searched, Error> {
         let shell = ["/bin/sh".into(), "-c".into(), self.check.0.clone().into()];
         let data = run.data.expect("the option is required").path;
         let faults: Vec<Fault> = self.faults.iter().flat_map(|Faults(faults)| faults).copied().collect();
@@ -163,6 +188,7 @@ impl Options {
             after_lines: self.after_lines,
             allowed: &self.allow,
             shrinks: !self.no_shrink,
+            core,
         };
         let search = || {
             let mut search = Search::new(&plan, progress);
@@ -183,6 +209,7 @@ impl Options {
         }
         let (verdict, reason) = match result {
             Ok(()) => (Verdict::Pass, None),
+            Err(Stop::Broken(reason)) => (Verdict::Fail, Some(reason)),
             Err(Stop::GaveUp(reason)) => (Verdict::GaveUp, Some(reason)),
             Err(Stop::DoesNotRepeat(reason)) => (Verdict::Determinism, Some(reason + "; `exec --twice` shows where")),
             Err(Stop::Vacuous(reason)) => (Verdict::Vacuous, Some(reason.into())),
@@ -203,7 +230,7 @@ impl Searched {
         self.report.findings.iter().map(|finding| finding.images).sum()
     }
 
-    pub(super) fn answer(&self, options: &Options) -> Answer {
+    pub(super) fn answer(&self, job: &Job, options: &Options) -> Answer {
         let Report { images, runs_with_faults, digest, calls, time, .. } = self.report;
         let failed = self.failed_images();
         let text = self.text(options, None);
@@ -221,7 +248,15 @@ impl Searched {
             faults: [("power loss".into(), images), ("disk fault".into(), runs_with_faults)].into(),
             ..Counts::default()
         };
-        Answer { verdict: self.verdict, text, json: format!("{}\n", json!(self)), finding, digest, counts }
+        Answer {
+            verdict: self.verdict,
+            text,
+            json: format!("{}\n", json!(self)),
+            finding,
+            digest,
+            counts,
+            account: job.program.account(&self.report.assertions),
+        }
     }
 
     /// `folder` is that of `--save`.
@@ -247,6 +282,10 @@ impl Searched {
                         format!("{:?}", mention.fate).to_lowercase(),
                         mention.what
                     ));
+                    // Where a change was destroyed, its callers matter too.
+                    let frames = mention.stack.0.iter().filter(|frame| frame.is_own);
+                    let count = if matches!(mention.fate, Fate::Lost | Fate::Torn) { FRAMES } else { 1 };
+                    lines.extend(frames.take(count).map(|frame| format!("{:27}in {frame}", "")));
                 }
                 lines.extend(
                     (loss.calls.len() > CALLS)

@@ -11,8 +11,10 @@ use std::time::Duration;
 use clap::Args;
 use commands::files;
 use serde::{Deserialize, Serialize};
+use sim_core::account::{Account, Expectation};
 
 use super::{LIMIT, crash, resolve};
+use crate::assertions::Assertions;
 use crate::dependencies::Opened;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
@@ -51,6 +53,14 @@ pub struct Program {
     /// Give up if a thread takes so much CPU time without a system call
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "10s")]
     spin_limit: Duration,
+    /// A probe of the program that a sweep must pass, although the program does not declare it
+    #[arg(long, value_name = "MESSAGE")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    reach: Vec<String>,
+    /// An assertion or a probe of the program that a sweep may miss
+    #[arg(long, value_name = "MESSAGE")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rare: Vec<String>,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     command: Vec<Word>,
@@ -81,6 +91,17 @@ impl Program {
             return Some(name.clone());
         }
         search().iter().map(|folder| folder.join(name)).find(|path| path.is_file())
+    }
+
+    pub fn account(&self, assertions: &Assertions) -> Account {
+        let mut account = Account::default();
+        assertions.count_in(&mut account, &self.reach);
+        for item in
+            account.items().map(|(item, _)| item.clone()).filter(|it| self.rare.contains(&it.name)).collect::<Vec<_>>()
+        {
+            account.count(item).expected = Expectation::Rare;
+        }
+        account
     }
 
     fn has_path(&self) -> bool {
@@ -208,6 +229,7 @@ impl Job {
             limit: self.program.duration.unwrap_or(LIMIT),
             is_filmed: false,
             is_heard: false,
+            inspection: None,
         }
     }
 

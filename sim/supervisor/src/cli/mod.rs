@@ -1,5 +1,6 @@
 //! The commands, and their verdicts.
 
+mod core;
 mod crash;
 mod exec;
 mod job;
@@ -12,7 +13,9 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use serde::{Deserialize, Serialize};
+use sim_core::account::Account;
 
+pub use self::core::CoreArguments;
 pub use self::system::{add_subjects, run_as_worker};
 use crate::cluster;
 use crate::error::{Context, Error};
@@ -27,6 +30,8 @@ pub enum Command {
     Exec(exec::Arguments),
     /// Check what a power loss can leave of the files of an unmodified Linux program
     Crash(crash::Arguments),
+    /// Replay the trace of a program to its failure or to any moment, and write a core file for gdb or lldb
+    Core(CoreArguments),
 }
 
 impl Command {
@@ -39,6 +44,7 @@ impl Command {
         match self {
             Self::Exec(arguments) => arguments.run(),
             Self::Crash(arguments) => arguments.run(),
+            Self::Core(arguments) => arguments.run(),
         }
         .map(|verdict| verdict as u8)
     }
@@ -132,6 +138,11 @@ fn resolve(path: &Path) -> Result<PathBuf, Error> {
 
 fn print(text: &str) -> Result<(), Error> {
     commands::output::print(text).doing("write to standard output")
+}
+
+/// A line for each assertion and each probe that was not exercised.
+fn untested(account: &Account) -> String {
+    account.gaps().iter().flat_map(|gap| ["untested  ", gap, "\n"]).collect()
 }
 
 fn indented(text: &str) -> String {

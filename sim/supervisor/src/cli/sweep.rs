@@ -11,7 +11,8 @@ use std::sync::{Arc, mpsc};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use commands::Progress;
-use commands::output::say;
+use commands::output::{say, say_aside};
+use sim_core::account::Account;
 use sim_core::command::{Memory, Sweep};
 use sim_core::host::interrupt;
 use sim_core::sweep::{Options, Origin, Shard, Tally, is_rechecked};
@@ -19,7 +20,7 @@ use sim_core::{System, Universe};
 
 use super::job::Job;
 use super::system::{Answer, ERROR, Scenario, check_workers};
-use super::{Verdict, resolve};
+use super::{Verdict, resolve, untested};
 use crate::error::{Context, Error};
 
 /// The flags that need the traces of failures.
@@ -118,10 +119,11 @@ impl Seeds {
             let twice = is_rechecked(seed, options.recheck);
             Scenario { twice, ..S::draw(seed, job) }
         });
-        let mut verdicts = Vec::new();
+        let (mut verdicts, mut account) = (Vec::new(), Account::default());
         let failed = Cell::new(0_u64);
         let mut show = |answer: &Answer| {
             verdicts.push(answer.verdict);
+            account.add(&answer.account);
             failed.update(|failed| failed + u64::from(answer.verdict != Verdict::Pass));
             progress.advance(1);
             match answer.verdict {
@@ -169,15 +171,23 @@ impl Seeds {
             }
         }
         drop(progress);
-        Ok(self.conclude(&options, &verdicts))
+        Ok(self.conclude(&options, &verdicts, &account))
     }
 
     /// Prints the last line.
-    fn conclude<S: System>(&self, Options { seeds, shard, .. }: &Options<S>, verdicts: &[Verdict]) -> Verdict {
+    fn conclude<S: System>(
+        &self,
+        Options { seeds, shard, .. }: &Options<S>,
+        verdicts: &[Verdict],
+        account: &Account,
+    ) -> Verdict {
         let failed = verdicts.iter().copied().filter(|verdict| *verdict != Verdict::Pass);
         let passed = verdicts.len() - failed.clone().count();
         let skipped = shard.count(seeds) - verdicts.len() as u64;
-        let verdict = failed.min().unwrap_or(if passed == 0 { Verdict::Vacuous } else { Verdict::Pass });
+        // Another shard may pass the probes that this one has missed, so `merge` judges these.
+        let is_vacuous = passed == 0 || *shard == Shard::WHOLE && !account.missing().is_empty();
+        let verdict = failed.min().unwrap_or(if is_vacuous { Verdict::Vacuous } else { Verdict::Pass });
+        (if self.json { say_aside } else { say })(&untested(account));
         if !self.json {
             let shard = if *shard == Shard::WHOLE { String::new() } else { format!(" shard={shard}") };
             let skipped = if skipped == 0 { String::new() } else { format!(" skipped={skipped}") };

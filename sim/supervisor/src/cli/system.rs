@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use commands::Progress;
 use engine_base::probe::Probe;
 use serde::{Deserialize, Serialize};
+use sim_core::account::Account;
 use sim_core::command::{Adapter, Subjects};
 use sim_core::event::{Event, What};
 use sim_core::report::{Counts, Report};
@@ -58,6 +59,7 @@ pub struct Answer {
     pub finding: Finding,
     pub digest: u64,
     pub counts: Counts,
+    pub account: Account,
 }
 
 impl Scenario {
@@ -67,7 +69,7 @@ impl Scenario {
         let run = job.run(*seed, &inputs);
         let answer = match &job.crash {
             None => exec::play(job, &Run { is_filmed: *twice, ..run }, *twice)?.0,
-            Some(options) => options.search(job, run, *twice, &Progress::silent())?.answer(options),
+            Some(options) => options.search(job, run, *twice, &Progress::silent())?.answer(job, options),
         };
         Ok((answer, inputs.opened()))
     }
@@ -107,7 +109,7 @@ fn serve() -> Result<(), Error> {
 
 impl Answer {
     pub fn report(self, seed: u64, name: &str, cpu_us: u64) -> Report {
-        let Self { verdict, finding, digest, counts, .. } = self;
+        let Self { verdict, finding, digest, counts, account, .. } = self;
         let finding = Finding { checker: name.into(), event: counts.events, time_us: counts.virtual_us, ..finding };
         let outcome = match verdict {
             Verdict::Pass => verdict::Verdict::Pass,
@@ -118,7 +120,7 @@ impl Answer {
             Verdict::GaveUp => verdict::Verdict::GaveUp(finding),
         };
         let checks = vec![(name.into(), counts.ok + counts.failed)];
-        Report { outcome, digest: format!("{digest:016x}"), counts, checks, cpu_us, ..Report::new(seed, name) }
+        Report { outcome, digest: format!("{digest:016x}"), counts, checks, account, cpu_us, ..Report::new(seed, name) }
     }
 }
 

@@ -11,7 +11,7 @@ use super::faults::Stage;
 use super::hosts::Role;
 use super::phases::Cluster;
 use super::{EventKind, FaultKind};
-use crate::tracer::Activity;
+use crate::tracer::{Activity, Result};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -63,6 +63,8 @@ pub enum Cue {
     Maintenance,
     /// Its server starts, after a crash or an exit.
     Start,
+    /// One of its programs passes the probe with this message.
+    Probe(String),
 }
 
 impl FaultKind {
@@ -81,6 +83,7 @@ impl FaultKind {
             Self::Kill { node, .. }
             | Self::PowerLoss { node, .. }
             | Self::Pause { node }
+            | Self::Upgrade { node, .. }
             | Self::SlowNetwork { node, .. }
             | Self::Congestion { node }
             | Self::Reset { node, .. }
@@ -97,12 +100,16 @@ impl FaultKind {
 }
 
 impl Cluster<'_> {
-    pub fn observe(&mut self, activity: Activity) {
+    pub fn observe(&mut self, activity: Activity) -> Result<()> {
         let nodes = 0..self.plan.nodes.len();
         match activity {
+            Activity::Passed { host, probe } if nodes.contains(&host) => {
+                self.give_cue(host, |cue| matches!(cue, Cue::Probe(own) if *own == probe));
+            }
+            Activity::Passed { .. } => {}
             Activity::Printed { job, line } => {
                 let is_server = |node: &usize| self.hosts.jobs.get(&Role::Server(*node)) == Some(&job);
-                let Some(node) = nodes.into_iter().find(is_server) else { return };
+                let Some(node) = nodes.into_iter().find(is_server) else { return self.strike_clients(&line) };
                 if self.plan.leader_line.as_ref().is_some_and(|text| line.contains(text)) {
                     self.observer.announced_leader = Some(node);
                 }
@@ -126,6 +133,7 @@ impl Cluster<'_> {
                 (false, false) => {}
             },
         }
+        Ok(())
     }
 
     pub fn give_cue(&mut self, node: usize, has_happened: impl Fn(&Cue) -> bool) {

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use sim_hardware::draw::{Dice, Draw as _};
 
+use super::hosts::Role;
 use super::phases::Cluster;
-use super::{DiskCall, EventKind, FaultKind};
+use super::{Destroyed, DiskCall, EventKind, FaultKind};
 use crate::recording::{Fault, Model};
 use crate::tracer::{Conditions, Congestion, Delay, Result};
 
@@ -49,10 +50,10 @@ impl Cluster<'_> {
 
     /// Whether a command can start on a node.
     pub fn can_run(&self, own: usize) -> bool {
-        use FaultKind::{Kill, Pause, PowerLoss};
+        use FaultKind::{Kill, Pause, PowerLoss, Upgrade};
         let mut active = self.kinds().filter(|(_, stage)| matches!(stage, Stage::Active { .. }));
         let is_stopped = active.any(
-            |(kind, _)| matches!(kind, Kill { node, .. } | PowerLoss { node, .. } | Pause { node } if *node == own),
+            |(kind, _)| matches!(kind, Kill { node, .. } | PowerLoss { node, .. } | Pause { node } | Upgrade { node, .. } if *node == own),
         );
         !is_stopped && !self.is_lost(own)
     }
@@ -94,6 +95,9 @@ impl Cluster<'_> {
                 _ => {
                     self.record(EventKind::FaultEnded { fault });
                     self.enter(fault, Stage::Over);
+                    if let FaultKind::Upgrade { node, .. } = self.faults[fault].kind {
+                        self.kill(node)?;
+                    }
                     if let FaultKind::Loss { then: Some(action), .. } = &self.plan.faults[fault].kind {
                         self.actions.insert(fault, (action, self.time()));
                     }
@@ -125,13 +129,24 @@ impl Cluster<'_> {
         }
         match self.faults[fault].kind {
             FaultKind::Kill { node, .. } => self.kill(node)?,
+            FaultKind::Upgrade { node, is_graceful } => {
+                self.hosts.upgraded.insert(node);
+                match self.hosts.jobs.get(&Role::Server(node)) {
+                    Some(&server) if is_graceful => self.hosts.tracer.terminate_job(server)?,
+                    _ => self.kill(node)?,
+                }
+            }
             FaultKind::Loss { node, .. } => self.power_off(node)?,
             FaultKind::PowerLoss { node, .. } => {
                 self.power_off(node)?;
                 let mut dice = self.dice(fault, node);
                 let model = Model { names: self.plan.names, zero_tails: self.plan.zero_tails };
-                let changes = self.hosts.tracer.lose_unsynced(node, model, &mut dice)?;
-                self.record(EventKind::Destroyed { node, changes });
+                let lost = self.hosts.tracer.lose_unsynced(node, model, &mut dice)?;
+                self.record(EventKind::Destroyed {
+                    node,
+                    changes: lost.iter().map(|(_, text)| text.clone()).collect(),
+                });
+                self.destroyed.extend(lost.into_iter().map(|(change, text)| Destroyed { node, change, text }));
                 self.hosts.reboot(node)?;
             }
             FaultKind::Reset { node, ppm } => {
@@ -202,6 +217,7 @@ impl Cluster<'_> {
                 all[node].starvation.push((self.dice(fault, node).draw(), Delay { ppm, longest }));
             }
             FaultKind::Kill { .. }
+            | FaultKind::Upgrade { .. }
             | FaultKind::Loss { .. }
             | FaultKind::Reset { .. }
             | FaultKind::Action(_)

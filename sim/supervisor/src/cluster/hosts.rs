@@ -1,6 +1,6 @@
 //! The tracer with the hosts of a plan. A node's host has the node's number, and those of the clients follow.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -61,6 +61,8 @@ pub struct Hosts<'a> {
     plan: &'a Plan,
     files: &'a Files<'a>,
     pub addresses: Vec<Ipv4Addr>,
+    /// The nodes whose commands get the variables of the new program.
+    pub upgraded: BTreeSet<HostId>,
     /// Those of each boot of each host. Linux would reuse the device numbers of old ones, at a time that does not repeat.
     namespaces: Vec<Vec<Vec<File>>>,
     /// By [`Role::key`].
@@ -69,7 +71,7 @@ pub struct Hosts<'a> {
 
 impl Plan {
     pub(super) fn all_clients(&self) -> impl Iterator<Item = &Client> {
-        self.first_client.iter().chain(&self.clients).chain(&self.final_client)
+        self.first_client.iter().chain(&self.clients).chain(&self.final_client).chain(&self.judges)
     }
 
     pub(super) fn client(&self, position: usize) -> &Client {
@@ -143,7 +145,16 @@ impl<'a> Hosts<'a> {
             namespaces.push(vec![sandbox::boot_host(files)?]);
         }
         let tracer = Tracer::new(settings, view, hosts)?;
-        Ok(Self { tracer, jobs: BTreeMap::new(), plan, files, addresses, namespaces, starts: BTreeMap::new() })
+        Ok(Self {
+            tracer,
+            jobs: BTreeMap::new(),
+            plan,
+            files,
+            addresses,
+            upgraded: BTreeSet::new(),
+            namespaces,
+            starts: BTreeMap::new(),
+        })
     }
 
     pub fn reboot(&mut self, host: HostId) -> Result<(), Error> {
@@ -171,6 +182,9 @@ impl<'a> Hosts<'a> {
         let host = self.addresses.iter().position(|own| *own == address).expect("each address has a host");
         let mut variables = self.plan.environment.clone();
         variables.extend(own.clone());
+        if self.upgraded.contains(&host) {
+            variables.extend(self.plan.nodes[host].upgraded_environment.clone());
+        }
         let program = find_program(&command[0], variables.get("PATH").map_or("", String::as_str))?;
         let environment: Vec<_> = variables.iter().map(|(name, value)| format!("{name}={value}").into()).collect();
         let ([kind, number], starts) = (role.key(), self.starts.entry(role.key()).or_default());

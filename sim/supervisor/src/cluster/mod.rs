@@ -15,10 +15,12 @@
 //! | `phases` | leads a run through the phases above |
 //! | `services` | starts, probes and restarts the servers, and runs the actions |
 //! | `faults` | begins and ends the faults |
+//! | `blows` | kills, restarts and pauses clients |
 //! | `aim`, `observer` | let faults wait for a cue, and find the leader |
 //! | `maintenance` | runs routine commands beside the clients |
 
 mod aim;
+mod blows;
 mod faults;
 mod hosts;
 mod kept_setups;
@@ -34,12 +36,13 @@ mod validate;
 pub use self::aim::{Aim, Cue, Target};
 pub use self::kept_setups::prepare_once;
 pub use self::maintenance::Maintenance;
-pub use self::outcome::{Ending, Event, EventKind, Outcome};
+pub use self::outcome::{Destroyed, Ending, Event, EventKind, Outcome};
 pub use self::phases::play;
 pub use self::plan::{
-    Action, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Lifetime, Node, Plan, Readiness,
+    Action, Blow, Branch, Client, CommandLine, DiskFailure, Fault, FaultKind, Lifetime, Node, Plan, Readiness,
 };
 pub use self::setup::{Prepared, prepare};
+pub use crate::assertions::{Assertions, Broken};
 pub use crate::recording::{Names, ZeroTails};
 pub use crate::refusal::Refusals;
 pub use crate::run::{Counts, DiskCall, Exit, Line, Printed};

@@ -8,9 +8,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Cue, Fault};
+use crate::assertions::{Assertions, Broken};
 use crate::dependencies::Opened;
 use crate::refusal::Refusals;
 use crate::run::{Counts, Exit, Line, Printed};
+use crate::stack::{ChangeId, Sightings};
 use crate::tracer::Storage;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +22,7 @@ pub struct Outcome {
     /// A hash of all calls.
     pub digest: u64,
     pub time: Duration,
-    /// The first client, the others, and the final one, as far as the plan has them.
+    /// The first client, the others, the final one and the judges, as far as the plan has them.
     pub clients: Vec<Printed>,
     /// For each node, standard output and standard error of its server and its actions.
     pub logs: Vec<Vec<Line>>,
@@ -41,6 +43,23 @@ pub struct Outcome {
     /// For each node, where it has kept its data.
     #[serde(default)]
     pub storage: Vec<Storage>,
+    #[serde(default)]
+    pub assertions: Assertions,
+    /// By all power losses, in their order.
+    #[serde(default)]
+    pub destroyed: Vec<Destroyed>,
+    /// What the inspection of the plan has collected.
+    #[serde(default)]
+    pub sightings: Sightings,
+}
+
+/// A change of a disk that a power loss has taken.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Destroyed {
+    pub node: usize,
+    pub change: ChangeId,
+    pub text: String,
 }
 
 /// Nodes and clients have their names here.
@@ -75,6 +94,11 @@ pub enum Ending {
     },
     /// The supervisor has met one of its limits, so the run says nothing about the programs.
     GaveUp(String),
+    /// A program of this node, or else of a client, has reported that one of its own assertions does not hold.
+    Broken {
+        node: Option<usize>,
+        assertion: Broken,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,6 +168,15 @@ pub enum EventKind {
         node: usize,
         exit: Exit,
     },
+    /// By a [blow](super::Blow).
+    ClientStruck {
+        client: usize,
+        is_kill: bool,
+        duration: Duration,
+    },
+    ClientRestarted {
+        client: usize,
+    },
 }
 
 impl fmt::Display for Ending {
@@ -155,6 +188,7 @@ impl fmt::Display for Ending {
             Self::ActionFailed { node, command } => write!(f, "`{command}` never succeeded on {node}"),
             Self::NoAnswer { client } => write!(f, "{client} did not finish in time"),
             Self::ClientFailed { client, exit } => write!(f, "{client} {exit}"),
+            Self::Broken { assertion, .. } => assertion.fmt(f),
             Self::GaveUp(why) => f.write_str(why),
         }
     }

@@ -9,11 +9,14 @@ use super::faults::Stage;
 use super::hosts::{Hosts, Role};
 use super::observer::Observer;
 use super::services::Service;
-use super::{Action, Counts, Ending, Event, EventKind, Exit, Fault, Lifetime, Outcome, Plan, Prepared, Printed};
+use super::{
+    Action, Counts, Destroyed, Ending, Event, EventKind, Exit, Fault, Lifetime, Outcome, Plan, Prepared, Printed,
+};
 use crate::error::Error;
 use crate::recording::Boot;
-use crate::sandbox;
-use crate::tracer::{self, Notice};
+use crate::stack::Sightings;
+use crate::tracer::{self, Halt, Inspector, Notice};
+use crate::{run, sandbox};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
@@ -40,6 +43,9 @@ pub struct Cluster<'a> {
     pub next_maintenance: usize,
     /// The actions that are due and have not succeeded, by their faults, each with the time of its next attempt.
     pub actions: BTreeMap<usize, (&'a Action, Duration)>,
+    /// When each killed client starts again.
+    pub restarts: BTreeMap<usize, Duration>,
+    pub destroyed: Vec<Destroyed>,
     clients: Vec<Printed>,
     events: Vec<Event>,
     next_round: Duration,
@@ -55,6 +61,7 @@ pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
         return Err(Error::Usage("the disks were prepared for other nodes; prepare them with this plan".into()));
     }
     let files = plan.files(&prepared.disks);
+    let inspector = plan.inspection.as_ref().map(Inspector::new).transpose()?;
     let mut outcome = sandbox::isolate(&files, Boot::default(), |view| {
         let mut cluster = Cluster {
             plan,
@@ -68,17 +75,31 @@ pub fn play(plan: &Plan, prepared: &Prepared) -> Result<Outcome, Error> {
             observer: Observer::default(),
             next_maintenance: 0,
             actions: BTreeMap::new(),
+            restarts: BTreeMap::new(),
+            destroyed: Vec::new(),
             clients: plan.all_clients().map(|_| Printed::default()).collect(),
             events: Vec::new(),
             next_round: Duration::ZERO,
         };
         cluster.hosts.tracer.reports_activity = true;
-        let ending = match cluster.run() {
+        inspector.as_ref().map_or(Ok(()), |inspector| cluster.hosts.tracer.inspect(inspector))?;
+        let ending = match cluster.run().map_err(Halt::into_ending) {
             Ok(ending) => ending,
-            Err(halt) => Ending::GaveUp(halt.into_ending()?.to_string()),
+            Err(ending) => match ending? {
+                run::Ending::Broken(assertion) => {
+                    let node = Some(cluster.hosts.tracer.last_host()).filter(|host| *host < plan.nodes.len());
+                    Ending::Broken { node, assertion }
+                }
+                other => Ending::GaveUp(other.to_string()),
+            },
         };
-        Ok(cluster.into_outcome(ending))
+        let is_hanging = inspector.is_some()
+            && !matches!(ending, Ending::Completed | Ending::Broken { .. } | Ending::ClientFailed { .. });
+        let sightings = cluster.hosts.tracer.take_sightings(is_hanging);
+        let sightings = sightings.or_else(|halt| halt.into_ending().map(|_| Sightings::default()))?;
+        Ok(cluster.into_outcome(ending, sightings))
     })?;
+    inspector.map_or(Ok(()), |inspector| inspector.save_core(&outcome.sightings))?;
     outcome.opened.extend(prepared.opened.clone());
     outcome.programs.extend(prepared.programs.iter().cloned());
     // The others were made by the run.
@@ -116,6 +137,7 @@ impl Cluster<'_> {
                 self.advance_faults()?;
             }
             self.tend_services()?;
+            self.restart_clients()?;
             let obstacle = if self.phase == Phase::Faults { None } else { self.obstacle() };
             let is_late = self.time() >= self.limit;
             let ending = match obstacle {
@@ -141,7 +163,8 @@ impl Cluster<'_> {
         }
         let mut awaited =
             (0..self.clients.len()).filter(|client| self.plan.client(*client).lifetime != Lifetime::Background);
-        let client = awaited.find(|client| self.hosts.runs(Role::Client(*client)))?;
+        let client =
+            awaited.find(|client| self.hosts.runs(Role::Client(*client)) || self.restarts.contains_key(client))?;
         Some(Ending::NoAnswer { client: self.plan.client(client).name.clone() })
     }
 
@@ -163,7 +186,7 @@ impl Cluster<'_> {
                 self.limit = self.time() + self.plan.recovery_limit;
                 (Phase::Recovery, 0..0)
             }
-            Phase::Recovery if self.plan.final_client.is_some() => {
+            Phase::Recovery if last < self.clients.len() => {
                 self.record(EventKind::FinalClientStarted);
                 (Phase::FinalClient, last..self.clients.len())
             }
@@ -179,7 +202,7 @@ impl Cluster<'_> {
     fn run_programs(&mut self) -> tracer::Result<Option<Ending>> {
         match self.hosts.run_until(self.next_round)? {
             None => {}
-            Some(Notice::Activity(activity)) => self.observe(activity),
+            Some(Notice::Activity(activity)) => self.observe(activity)?,
             Some(Notice::DiskFailed { host, call }) => self.record(EventKind::DiskFailed { node: host, call }),
             Some(Notice::Breakpoint { host, kind }) => self.trigger(host, kind)?,
             Some(Notice::Exited { job, exit }) => {
@@ -209,7 +232,10 @@ impl Cluster<'_> {
 
     fn keep(&mut self, role: Role, printed: Printed) {
         match role {
-            Role::Client(client) => self.clients[client] = printed,
+            Role::Client(client) => {
+                self.clients[client].output.extend(printed.output);
+                self.clients[client].errors.extend(printed.errors);
+            }
             Role::Probe(node) => self.services[node].last_probe = printed.merged(),
             Role::Setup(node) | Role::Server(node) | Role::Maintenance(node) | Role::Action { node, .. } => {
                 self.services[node].log.extend(printed.merged());
@@ -217,7 +243,7 @@ impl Cluster<'_> {
         }
     }
 
-    fn into_outcome(mut self, ending: Ending) -> Outcome {
+    fn into_outcome(mut self, ending: Ending, sightings: Sightings) -> Outcome {
         for (role, job) in std::mem::take(&mut self.hosts.jobs) {
             let printed = self.hosts.tracer.remove_job(job);
             self.keep(role, printed);
@@ -240,6 +266,9 @@ impl Cluster<'_> {
             opened: tracer.view.inputs(),
             programs: tracer.programs,
             film: tracer.film.text,
+            assertions: tracer.assertion_file.assertions,
+            destroyed: self.destroyed,
+            sightings,
         }
     }
 }

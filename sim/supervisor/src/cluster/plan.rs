@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{Aim, Maintenance};
 use crate::recording::{self, Names, ZeroTails};
 use crate::run::DiskCall;
+use crate::stack::Inspection;
 
 /// A program and its arguments. No shell reads them.
 pub type CommandLine = Vec<String>;
@@ -39,6 +40,9 @@ pub struct Plan {
     pub clients: Vec<Client>,
     /// It starts when the nodes are ready again and the other clients have exited.
     pub final_client: Option<Client>,
+    /// They start together with the final client, and judge what the others have left.
+    #[serde(default)]
+    pub judges: Vec<Client>,
     /// In any order. They may overlap, and each can be removed alone.
     pub faults: Vec<Fault>,
     /// In order of time.
@@ -69,6 +73,9 @@ pub struct Plan {
     pub spin_limit: Duration,
     /// Whether the outcome gets a line for each call.
     pub is_filmed: bool,
+    /// It changes nothing in the run.
+    #[serde(default)]
+    pub inspection: Option<Inspection>,
 }
 
 impl Plan {
@@ -88,6 +95,7 @@ impl Plan {
             first_client: None,
             clients: Vec::new(),
             final_client: None,
+            judges: Vec::new(),
             faults: Vec::new(),
             maintenance: Vec::new(),
             leader_line: None,
@@ -102,6 +110,7 @@ impl Plan {
             zero_tails: ZeroTails::On,
             spin_limit: Duration::from_secs(10),
             is_filmed: false,
+            inspection: None,
         }
     }
 }
@@ -135,6 +144,9 @@ pub struct Node {
     pub ready: Readiness,
     /// Added to that of the plan, for all commands on this node.
     pub environment: BTreeMap<String, String>,
+    /// Added to that from the beginning of an [upgrade](FaultKind::Upgrade).
+    #[serde(default)]
+    pub upgraded_environment: BTreeMap<String, String>,
 }
 
 impl Node {
@@ -149,6 +161,7 @@ impl Node {
             start,
             ready,
             environment: BTreeMap::new(),
+            upgraded_environment: BTreeMap::new(),
         }
     }
 }
@@ -179,6 +192,18 @@ pub struct Client {
     pub hides_housekeeping: bool,
     #[serde(default)]
     pub lifetime: Lifetime,
+    #[serde(default)]
+    pub blows: Vec<Blow>,
+}
+
+/// A fault of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Blow {
+    /// It strikes when any client prints this line.
+    pub cue: String,
+    /// If true, the client gets SIGKILL, and starts again at the end. Otherwise none of its threads runs until then.
+    pub is_kill: bool,
+    pub duration: Duration,
 }
 
 /// What the end of a client means for the run.
@@ -205,6 +230,7 @@ impl Client {
             input: String::new(),
             hides_housekeeping: false,
             lifetime: Lifetime::MustSucceed,
+            blows: Vec::new(),
         }
     }
 }
@@ -270,6 +296,9 @@ pub enum FaultKind {
     Congestion { node: usize },
     /// A fault whose node or moment is decided during the run. It cannot be a loss or an action.
     Aimed { aim: Aim, kind: Box<FaultKind> },
+    /// The server is killed, or with `is_graceful` gets SIGTERM and is killed at the end if it still runs. It then starts again with
+    /// [`Node::upgraded_environment`].
+    Upgrade { node: usize, is_graceful: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]

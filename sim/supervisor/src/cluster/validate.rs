@@ -96,6 +96,7 @@ impl Plan {
 
     fn check_client(&self, client: &Client) -> Checked {
         check_address(client.address, &self.nodes)?;
+        client.blows.iter().try_for_each(|blow| check_time(blow.duration))?;
         check_command(&client.command).and(check_environment(&client.environment))
     }
 
@@ -128,6 +129,7 @@ impl Plan {
             FaultKind::Kill { node, .. }
             | FaultKind::PowerLoss { node, .. }
             | FaultKind::Pause { node }
+            | FaultKind::Upgrade { node, .. }
             | FaultKind::Congestion { node }
             | FaultKind::Loss { node, then: None } => exists(node),
             FaultKind::Loss { node, then: Some(ref action) } => {

@@ -72,7 +72,7 @@ impl Failure {
         let kind = match ending {
             Ending::Exited(0) => return None,
             Ending::Exited(LOST) => Kind::Lost,
-            Ending::Exited(CORRUPT) => Kind::Corrupt,
+            Ending::Exited(CORRUPT) | Ending::Broken(_) => Kind::Corrupt,
             _ => Kind::DoesNotStart,
         };
         // Rust ends each panic with the same hint.

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::Loss;
 use super::draw::first_fault;
 use crate::recording::{Change, Damage, Event, Pieces};
+use crate::stack::{ChangeId, Stack};
 use crate::tree::ATTRIBUTES;
 
 #[derive(Serialize)]
@@ -22,6 +23,10 @@ pub struct Mention {
     pub call: u64,
     pub fate: Fate,
     pub what: String,
+    /// It is empty for a write through a mapping.
+    pub stack: Stack,
+    #[serde(skip)]
+    pub(super) change: ChangeId,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -115,8 +120,13 @@ impl Explanation {
                 None => "nothing was lost, because the program had changed nothing yet".into(),
             },
         };
-        let calls =
-            fates.into_iter().map(|(at, fate)| Mention { call: events[at].call, fate, what: events[at].to_string() });
+        let calls = fates.into_iter().map(|(at, fate)| Mention {
+            call: events[at].call,
+            fate,
+            what: events[at].to_string(),
+            stack: Stack::default(),
+            change: ChangeId { host: 0, serial: at },
+        });
         Self { summary, calls: calls.collect(), after_call: events.last().map_or(0, |event| event.call) }
     }
 }

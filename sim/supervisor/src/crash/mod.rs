@@ -22,11 +22,13 @@ use self::check::Failure;
 pub use self::check::{Check, Kind};
 use self::explain::Explanation;
 pub use self::explain::Fate;
+use crate::assertions::Assertions;
 use crate::error::Error;
 use crate::recording::{Change, Disk, Fault, Model, Names, Pieces, Recording};
 use crate::refusal::Refusals;
 use crate::run::{Data, Ending, Injection, Outcome, Run};
 use crate::sandbox;
+use crate::stack::{CoreFile, CoreRequest, Inspection, Moment};
 use crate::tree::Tree;
 
 /// How many images a run gives, without and with a fault.
@@ -59,6 +61,8 @@ pub struct Plan<'a> {
     pub after_lines: usize,
     pub allowed: &'a [Kind],
     pub shrinks: bool,
+    /// For the run of the first finding. Its failure is the first change that was destroyed.
+    pub core: Option<CoreRequest>,
 }
 
 #[derive(Default, Serialize)]
@@ -79,6 +83,10 @@ pub struct Report {
     pub calls: u64,
     #[serde(skip)]
     pub time: Duration,
+    #[serde(skip)]
+    pub assertions: Assertions,
+    #[serde(skip)]
+    pub core: Option<CoreFile>,
 }
 
 impl Report {
@@ -86,6 +94,7 @@ impl Report {
         self.digest = xxh3_64_with_seed(&outcome.digest.to_le_bytes(), self.digest);
         self.calls += outcome.calls;
         self.time += outcome.time;
+        self.assertions.add(&outcome.assertions);
     }
 }
 
@@ -108,8 +117,10 @@ pub struct Finding {
     pub acknowledged: Vec<u8>,
 }
 
-/// Why a search has ended without a verdict on the program.
+/// Why a search has ended early.
 pub enum Stop {
+    /// The program has broken an assertion of its own. This one is a failure.
+    Broken(String),
     GaveUp(String),
     DoesNotRepeat(String),
     Vacuous(&'static str),
@@ -233,6 +244,7 @@ impl<'a> Search<'a> {
             _ if ending.is_undecided() => {
                 return Err(Stop::GaveUp(format!("in the program with seed {seed}, {ending}")));
             }
+            Ending::Broken(_) => return Err(Stop::Broken(format!("in the program with seed {seed}, {ending}"))),
             Ending::Exited(0) => {}
             Ending::TimeIsUp | Ending::Stuck(_) if self.plan.may_go_on => {}
             // To stop is a right answer to a disk that fails.
@@ -363,6 +375,27 @@ impl<'a> Search<'a> {
         Ok(None)
     }
 
+    /// Plays a run again for the stacks of the calls that explain its power loss. Returns the digest.
+    fn add_stacks(&mut self, run: &Run<'_>, explanation: &mut Explanation) -> Result<u64, Stop> {
+        let Explanation { calls, after_call, .. } = explanation;
+        let destroyed = calls.iter().find(|mention| matches!(mention.fate, Fate::Lost | Fate::Torn));
+        let core = self.plan.core.clone().filter(|_| self.report.core.is_none()).map(|request| match request.moment {
+            Moment::Failure(_) => CoreRequest {
+                moment: destroyed.map_or(Moment::Call(*after_call), |it| Moment::Change(it.change)),
+                ..request
+            },
+            _ => request,
+        });
+        let inspection =
+            Inspection { changes: calls.iter().map(|mention| mention.change).collect(), core, sends: false };
+        let Outcome { digest, mut sightings, .. } = sandbox::play(&Run { inspection: Some(&inspection), ..*run })?;
+        for mention in calls {
+            mention.stack = sightings.changes.remove(&mention.change).unwrap_or_default();
+        }
+        self.report.core = self.report.core.take().or(sightings.core);
+        Ok(digest)
+    }
+
     fn finding(
         &mut self,
         loss: Loss<'_>,
@@ -370,13 +403,6 @@ impl<'a> Search<'a> {
         lines: &[u8],
         failure: &Failure,
     ) -> Result<Finding, Stop> {
-        let (run, digest) = self.run;
-        // The recorded run has happened all the same, and so its image counts.
-        if sandbox::play(&run)?.digest != digest {
-            self.warn(
-                "the program does not repeat, so keep its images with --save; `exec --twice` shows where it differs",
-            );
-        }
         let boot = loss.disk.recording().next_boot;
         let same = |image: &Tree| Ok(self.plan.check.judge(boot, image, lines)?.filter(|other| other.is_like(failure)));
         let mut shrunk = if self.plan.shrinks {
@@ -400,6 +426,23 @@ impl<'a> Search<'a> {
             && (ordered(last) == image || same(&ordered(last))?.is_some());
         let mut power_losses = Vec::from_iter(earlier.map(Explanation::brief));
         power_losses.push(Explanation::of(last, shrunk.needed.as_ref(), earlier.is_none()));
+        if let Some(first) = earlier {
+            let (check, contents) = (&self.plan.check, &first.disk.image(first.lost));
+            let data = Some(Data { path: check.data, contents, is_recorded: true, injection: None });
+            // A recovery in which a read has failed makes other calls, so its stacks stay unknown.
+            if draw::first_fault(loss.disk.recording()).is_none() {
+                let recovery = Run { boot: first.disk.recording().next_boot, input: lines, data, ..check.run };
+                self.add_stacks(&recovery, &mut power_losses[1])?;
+            }
+        }
+        let (run, digest) = self.run;
+        // The recorded run has happened all the same, and so its image counts.
+        if self.add_stacks(&run, &mut power_losses[0])? != digest {
+            power_losses[0].calls.iter_mut().for_each(|mention| mention.stack.0.clear());
+            self.warn(
+                "the program does not repeat, so keep its images with --save; `exec --twice` shows where it differs",
+            );
+        }
         Ok(Finding {
             kind,
             symptom,

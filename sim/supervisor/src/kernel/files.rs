@@ -12,8 +12,9 @@ use super::done;
 /// Whether a descriptor of a process is the same open file as one of ours. A closed descriptor is not.
 pub fn is_same_file(process: Pid, fd: i32, own: &OwnedFd) -> nix::Result<bool> {
     const KCMP_FILE: i32 = 0;
-    let order =
-        unsafe { libc::syscall(libc::SYS_kcmp, process.as_raw(), Pid::this().as_raw(), KCMP_FILE, fd, own.as_raw_fd()) };
+    let order = unsafe {
+        libc::syscall(libc::SYS_kcmp, process.as_raw(), Pid::this().as_raw(), KCMP_FILE, fd, own.as_raw_fd())
+    };
     match Errno::result(order) {
         Err(Errno::EBADF | Errno::ESRCH) => Ok(false),
         order => Ok(order? == 0),

@@ -70,6 +70,22 @@ impl Tracee {
         ptrace::getregs(self.0)
     }
 
+    /// A set of registers as a core file has it, by the type of its note.
+    pub fn register_bytes(self, set: u64) -> nix::Result<Vec<u8>> {
+        let mut bytes = vec![0_u8; size_of::<libc::user_fpregs_struct>()];
+        let mut buffer = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
+        // SAFETY: The kernel writes at most so many bytes, and tells their number.
+        done(unsafe { libc::ptrace(libc::PTRACE_GETREGSET, self.0.as_raw(), set, &raw mut buffer) })?;
+        bytes.truncate(buffer.iov_len);
+        Ok(bytes)
+    }
+
+    /// The `siginfo_t` of its stop.
+    pub fn signal_description(self) -> nix::Result<[u8; size_of::<libc::siginfo_t>()]> {
+        let mut bytes = [0; _];
+        done(unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO, self.0.as_raw(), 0_u64, &raw mut bytes) }).map(|()| bytes)
+    }
+
     pub fn set_registers(self, registers: &Registers) -> nix::Result<()> {
         ptrace::setregs(self.0, *registers)
     }
@@ -112,6 +128,15 @@ impl Tracee {
         let remote = [RemoteIoVec { base: address as usize, len }];
         let read = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote)?;
         if read == len { Ok(bytes) } else { Err(Errno::EFAULT) }
+    }
+
+    /// The bytes up to the first page that cannot be read.
+    pub fn read_some(self, address: u64, len: usize) -> Vec<u8> {
+        let mut bytes = vec![0; len];
+        let remote = [RemoteIoVec { base: address as usize, len }];
+        let read = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote);
+        bytes.truncate(read.unwrap_or(0));
+        bytes
     }
 
     pub fn write(self, address: u64, bytes: &[u8]) -> nix::Result<()> {

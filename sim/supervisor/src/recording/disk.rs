@@ -249,13 +249,14 @@ impl<'r> Disk<'r> {
     }
 
     /// What an image lacks, in words.
-    pub fn describe(&self, lost: &Pieces) -> Vec<String> {
+    pub fn describe(&self, lost: &Pieces) -> Vec<(usize, String)> {
         let events = &self.recording.events[..self.moment];
-        let dropped = events.iter().filter(|event| matches!(event.change, Change::Failed { fault: Fault::Drop, .. }));
         let dropped =
-            dropped.map(|event| format!("the pages of {} that a failed sync dropped were lost", event.subject));
+            events.iter().enumerate().filter(|(_, it)| matches!(it.change, Change::Failed { fault: Fault::Drop, .. }));
+        let dropped =
+            dropped.map(|(at, it)| (at, format!("the pages of {} that a failed sync dropped were lost", it.subject)));
         dropped
-            .chain(self.damage(lost).into_iter().map(|(event, damage)| format!("{} {damage}", events[event])))
+            .chain(self.damage(lost).into_iter().map(|(at, damage)| (at, format!("{} {damage}", events[at]))))
             .collect()
     }
 

@@ -8,6 +8,11 @@ pub enum Activity {
         job: JobId,
         line: String,
     },
+    /// A program has passed one of its own probes.
+    Passed {
+        host: HostId,
+        probe: String,
+    },
     /// Bytes have reached a socket of another host.
     Delivered {
         from: HostId,

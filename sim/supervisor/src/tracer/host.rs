@@ -12,6 +12,7 @@ use super::storage::StorageWatch;
 use super::{Congestion, Result, Tracer, unsupported};
 use crate::recording::{Fault, Model};
 use crate::run::DiskCall;
+use crate::stack::ChangeId;
 
 /// The position of a host among those of the run.
 pub type HostId = usize;
@@ -142,11 +143,12 @@ impl Tracer {
     }
 
     /// Replaces the files of a host with what a power loss leaves of them. Returns what it has taken, in words.
-    pub fn lose_unsynced(&mut self, id: HostId, model: Model, dice: &mut Dice) -> Result<Vec<String>> {
+    pub fn lose_unsynced(&mut self, id: HostId, model: Model, dice: &mut Dice) -> Result<Vec<(ChangeId, String)>> {
         assert!(self.threads.values().all(|thread| thread.host != id), "nothing runs on a host without power");
         self.hosts[id].storage.lose_power();
         self.check_mirror(id)?;
-        Ok(self.hosts[id].mirror.as_mut().expect("a node has a disk").lose_power(model, dice)?)
+        let lost = self.hosts[id].mirror.as_mut().expect("a node has a disk").lose_power(model, dice)?;
+        Ok(lost.into_iter().map(|(serial, text)| (ChangeId { host: id, serial }, text)).collect())
     }
 
     pub(super) fn check_mirror(&mut self, id: HostId) -> Result<()> {

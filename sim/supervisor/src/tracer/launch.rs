@@ -20,6 +20,7 @@ use syscalls::Sysno;
 
 use super::calls::{UNSEEN, UNSEEN_WITHOUT_TIMEOUT};
 use super::{Call, HostId, Job, JobId, Keep, Limits, Output, Thread, Tracer, unsupported};
+use crate::assertions;
 use crate::error::{Context, Error};
 use crate::kernel::{self, Descriptors, Status, Tracee, clock_page, vdso};
 
@@ -91,7 +92,11 @@ fn become_program(launch: &Launch<'_>, [output, errors]: &[PipeWriter; 2]) -> Re
     let strings =
         |texts: &[OsString]| texts.iter().map(|text| CString::new(text.as_bytes())).collect::<Result<Vec<_>, _>>();
     let command = strings(launch.command).doing("pass the arguments")?;
-    let environment = strings(launch.environment).doing("pass the environment")?;
+    let (mut environment, start) = (launch.environment.to_vec(), format!("{}=", assertions::VARIABLE));
+    if !environment.iter().any(|variable| variable.as_bytes().starts_with(start.as_bytes())) {
+        environment.push((start + assertions::FILE).into());
+    }
+    let environment = strings(&environment).doing("pass the environment")?;
     let program = CString::new(launch.program.as_bytes()).doing("pass the arguments")?;
     let action = format!("run {} ({})", launch.program.display(), launch.hint);
     let directory = std::env::current_dir().doing("find the working directory")?;
@@ -124,7 +129,13 @@ impl Tracer {
         let job = JobId(first.0);
         self.jobs.insert(
             job,
-            Job { output, ports: BTreeSet::new(), has_signalfd: false, has_signalling_files: false, hides_housekeeping: launch.hides_housekeeping },
+            Job {
+                output,
+                ports: BTreeSet::new(),
+                has_signalfd: false,
+                has_signalling_files: false,
+                hides_housekeeping: launch.hides_housekeeping,
+            },
         );
         self.add_thread(first, Thread::new(first.0, job, launch.host, launch.key), None)?;
         self.prepare_program(first).map(|()| job)

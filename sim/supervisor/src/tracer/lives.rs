@@ -31,7 +31,7 @@ impl Thread {
             key,
             children: 0,
             hardware_draws: 0,
- cpu_time: Default::default(),
+            cpu_time: Default::default(),
             spins: Default::default(),
             policy: Policy::default(),
             priority: super::Priority::default(),
@@ -58,7 +58,7 @@ impl Tracer {
                 tracee.0,
                 Process {
                     limits: Limits::default(),
- cpu_time: Default::default(),
+                    cpu_time: Default::default(),
                     addresses: Addresses::default(),
                     descriptors,
                     slow_vdso,
@@ -77,6 +77,24 @@ impl Tracer {
             self.reap(process)?;
         }
         self.notices.retain(|notice| !matches!(notice, Notice::Exited { job: own, .. } if *own == job));
+        Ok(())
+    }
+
+    /// Lets no thread of a job run for so long.
+    pub fn hold_job(&mut self, job: JobId, duration: std::time::Duration) {
+        for thread in self.threads.values_mut().filter(|thread| thread.job == job) {
+            thread.held_until = Some(self.time + duration);
+        }
+    }
+
+    /// Asks the processes of a job to end, as a service manager does.
+    pub fn terminate_job(&mut self, job: JobId) -> Result<()> {
+        for (tracee, _) in
+            self.threads.iter().filter(|(tracee, thread)| thread.job == job && thread.process == tracee.0)
+        {
+            kill(tracee.0, Signal::SIGTERM).doing("ask a process to end")?;
+        }
+        self.announce_signal(|thread| thread.job == job);
         Ok(())
     }
 
@@ -143,6 +161,9 @@ impl Tracer {
         let is_all = call.number == Sysno::exit_group || self.further_threads(call.process).is_empty();
         if !is_all && call.tracee.0 == call.process {
             return self.retire(call);
+        }
+        if is_all {
+            self.finish_assertions(call.process)?;
         }
         call.rewind()?;
         call.tracee.resume(0).doing("end a thread")?;

@@ -4,7 +4,7 @@
 //! the data of such a file with a copy at each sync and each printed line, and at some waits. In the end, and before a power loss,
 //! it compares the whole directory with its recording, so a change that it has missed cannot pass for a bug of the program.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
@@ -33,6 +33,10 @@ pub struct Mirror {
     /// The number of the call that is under way.
     pub call: u64,
     recording: Recording,
+    /// How many events the recordings before earlier power losses had.
+    first_serial: usize,
+    /// The events that were found by comparing a mapped file.
+    compared: BTreeSet<usize>,
     injection: Option<Injection>,
     /// The last name of each file and directory.
     names: BTreeMap<Inode, Slot>,
@@ -72,6 +76,8 @@ impl Mirror {
             device: root.dev(),
             call: 0,
             recording,
+            first_serial: 0,
+            compared: BTreeSet::new(),
             injection,
             names,
             lengths,
@@ -103,6 +109,16 @@ impl Mirror {
 
     pub fn into_recording(self, next_boot: Boot) -> Recording {
         Recording { next_boot, ..self.recording }
+    }
+
+    /// The [serial](crate::stack::ChangeId) of the next event.
+    pub fn next_serial(&self) -> usize {
+        self.first_serial + self.recording.events.len()
+    }
+
+    /// Whether the call that has added an event has also made that change.
+    pub fn is_of_call(&self, serial: usize) -> bool {
+        !self.compared.contains(&serial)
     }
 
     /// `None` if the path is outside of the data directory.
@@ -211,18 +227,20 @@ impl Mirror {
         Ok(self.recording.events.last().expect("it was just added").to_string())
     }
 
-    /// Replaces the directory with an image of its recording, and begins a new one. Returns what is lost, in words.
-    pub fn lose_power(&mut self, model: Model, dice: &mut Dice) -> Result<Vec<String>, Error> {
+    /// Replaces the directory with an image of its recording, and begins a new one. Returns the serial of each lost change,
+    /// and its fate in words.
+    pub fn lose_power(&mut self, model: Model, dice: &mut Dice) -> Result<Vec<(usize, String)>, Error> {
         let disk = Disk::at(&self.recording, model, self.recording.events.len());
         let lost = disk.draw_lost(dice);
-        let destroyed = disk.describe(&lost);
+        let destroyed =
+            disk.describe(&lost).into_iter().map(|(event, text)| (self.first_serial + event, text)).collect();
         for (path, metadata) in tree::walk(&self.path).doing("list the data directory")?.iter().rev() {
             let remove = if metadata.is_dir() { fs::remove_dir } else { fs::remove_file };
             remove(self.path.join(path)).doing("empty the data directory")?;
         }
         disk.image(&lost).write(&self.path).doing("write what a power loss has left")?;
         drop(disk);
-        *self = Self::new(&self.path, None)?;
+        *self = Self { first_serial: self.next_serial(), ..Self::new(&self.path, None)? };
         Ok(destroyed)
     }
 
@@ -260,6 +278,7 @@ impl Mirror {
             writes.extend(changes.into_iter().map(|(offset, data)| (*inode, offset, data)));
         }
         for (file, offset, data) in writes {
+            self.compared.insert(self.next_serial());
             self.write(file, offset, data, false);
         }
         Ok(())

@@ -23,6 +23,7 @@
 //! | `network` | carries the connections of TCP |
 //! | `mirror`, `disk` | record the changes of a data directory, and make its calls slow or fail |
 //! | `fallbacks`, `storage` | watch for the verdict what follows a refused call, and where a node keeps its data |
+//! | `asserting`, `inspection` | read the assertions of programs, and collect the stacks and the core file of a replay |
 //! | `single` | the owner for `sim exec` and `sim crash` |
 //! | `instructions`, `generated`, `frames` | show the fixed processor to code from files, to generated code, and to handlers |
 //! | `spinning`, `stepping` | park a thread that waits in a loop, and move a thread between its calls |
@@ -30,6 +31,7 @@
 
 mod activity;
 mod addresses;
+mod asserting;
 mod call;
 mod calls;
 mod congestion;
@@ -40,6 +42,7 @@ mod frames;
 mod generated;
 mod host;
 mod housekeeping;
+mod inspection;
 mod instructions;
 mod lags;
 mod launch;
@@ -69,6 +72,7 @@ use sim_hardware::draw::{Dice, Draw as _};
 
 pub use self::activity::Activity;
 use self::addresses::Addresses;
+use self::asserting::AssertionFile;
 use self::call::Call;
 use self::calls::{Aio, CpuTime, Inodes, ObjectTimes, Policy, Sockets, Timers, UPTIME};
 pub use self::calls::{Limits, treatments};
@@ -77,6 +81,8 @@ use self::descriptors::DescriptorCache;
 use self::fallbacks::Fallbacks;
 use self::generated::GeneratedCode;
 pub use self::host::{Conditions, Delay, Host, HostId, MAX_DRIFT_PPM};
+pub use self::inspection::Inspector;
+use self::inspection::Notebook;
 use self::lags::Lags;
 pub use self::launch::Launch;
 pub use self::mirror::Mirror;
@@ -130,6 +136,8 @@ pub struct Tracer {
     /// Those that were executed.
     pub programs: BTreeSet<PathBuf>,
     pub view: View,
+    pub assertion_file: AssertionFile,
+    notebook: Notebook,
     limit: Duration,
     sync_time: Duration,
     timer_slack: Duration,
@@ -316,6 +324,8 @@ impl Tracer {
             reports_activity: false,
             programs: BTreeSet::new(),
             view,
+            assertion_file: AssertionFile::create()?,
+            notebook: Notebook::default(),
             limit: settings.limit,
             sync_time: settings.sync_time,
             timer_slack: settings.timer_slack,
@@ -330,7 +340,7 @@ impl Tracer {
             lags: None,
             timers: Timers::default(),
             ended: BTreeMap::new(),
- object_times: ObjectTimes::default(),
+            object_times: ObjectTimes::default(),
             sockets: Sockets::default(),
             network: Network::new(settings.latency)?,
             aio: Aio::default(),
@@ -406,6 +416,7 @@ impl Tracer {
         if !was_held && (self.starve(tracee) || self.lag(tracee)) {
             return Ok(());
         }
+        self.inspect_turn()?;
         let thread = self.thread(tracee);
         thread.turns += 1;
         thread.wait = None;
@@ -416,7 +427,11 @@ impl Tracer {
         call.may_have_signal = std::mem::take(&mut thread.may_have_signal);
         self.time += self.schedule.account(call.number);
         self.offer_program(&call)?;
-        let step = match self.attempt(&mut call) {
+        self.inspect_attempt(&call)?;
+        let first_change = self.changes_so_far();
+        let step = self.attempt(&mut call);
+        self.inspect_changes(&call, first_change..self.changes_so_far())?;
+        let step = match step {
             Err(Halt::Errno(errno)) => Step::Answer(failure(errno)),
             Err(Halt::Park(wait)) => Step::Park(wait),
             step => step?,
@@ -440,6 +455,7 @@ impl Tracer {
         };
         self.film.add(self.time, format_args!("{call} = {}", call::Shown(call.number, result)));
         self.charge(tracee, Duration::from_micros(1));
+        self.inspect_call(&call)?;
         self.watch_fallbacks(&call, result);
         self.watch_storage(&call, result);
         self.note_opened(&call, result);

@@ -406,7 +406,10 @@ impl Tracer {
             if event.events().contains(EpollFlags::EPOLLHUP) {
                 if self.network.is_connecting(id) {
                     self.forget_connection(id);
-                } else if self.network.is_open(id) && event.events().contains(EpollFlags::EPOLLERR) && self.end(id).has_sent_fin {
+                } else if self.network.is_open(id)
+                    && event.events().contains(EpollFlags::EPOLLERR)
+                    && self.end(id).has_sent_fin
+                {
                     // After its `shutdown`, the program has closed its socket with unread bytes.
                     self.abort(id);
                 } else if self.end(id).has_sent_fin {

@@ -3,6 +3,7 @@
 use nix::errno::Errno;
 use nix::libc::{self, SIGCHLD, SIGCONT, SIGILL, SIGKILL, SIGSEGV, SIGSTOP, SIGTRAP, SIGTTOU, SIGURG, SIGWINCH};
 use nix::sys::ptrace;
+use nix::sys::signal::Signal;
 use nix::unistd::{Pid, getpgid};
 use sim_hardware::draw::below;
 use syscalls::Sysno;
@@ -19,6 +20,10 @@ use crate::kernel::{Status, Tracee};
 const RESTART: i64 = -512;
 /// The kernel's `ERESTARTNOINTR`: it repeats the call after any handler.
 pub const ALWAYS_RESTART: i64 = -513;
+
+/// A program causes these itself.
+const CRASHES: [Signal; 7] =
+    [Signal::SIGABRT, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGSEGV, Signal::SIGSYS, Signal::SIGTRAP];
 
 /// What a handler does to a call that waits.
 #[derive(Clone, Copy)]
@@ -95,7 +100,9 @@ impl Tracer {
             return Ok(());
         }
         let mut signalled = Vec::new();
-        for thread in self.threads.values_mut().filter(|it| it.wait.is_some() && self.jobs[&it.job].has_signalling_files) {
+        for thread in
+            self.threads.values_mut().filter(|it| it.wait.is_some() && self.jobs[&it.job].has_signalling_files)
+        {
             let Some(call) = &mut thread.call else { continue };
             let pending = Sets::of(call.tracee)?.pending;
             if pending & !std::mem::replace(&mut call.seen_signals, pending) != 0 {
@@ -202,6 +209,9 @@ impl Tracer {
         }
         if (SIGSTOP..=SIGTTOU).contains(&signal) {
             return unsupported("signals that stop a process");
+        }
+        if let Some(fault) = CRASHES.into_iter().find(|fault| *fault as i32 == signal) {
+            self.sight_crash(tracee, &format!("gets {fault}"))?;
         }
         tracee.resume(signal).doing("end a process")?;
         let process = self.thread(tracee).process;

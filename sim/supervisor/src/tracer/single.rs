@@ -3,17 +3,18 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{Halt, Host, Keep, Lags, Launch, Mirror, Notice, Result, Settings, Stop, Tracer};
+use super::{Halt, Host, Inspector, Keep, Lags, Launch, Mirror, Notice, Result, Settings, Stop, Tracer};
 use crate::error::Error;
 use crate::film::Film;
 use crate::recording::Boot;
 use crate::run::{Ending, Outcome, Run};
+use crate::stack::Sightings;
 use crate::view::{View, needs_own_path};
 
 /// The time between the end of a run and the next boot.
 pub const DOWNTIME: Duration = Duration::from_secs(10);
 
-pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Error> {
+pub fn trace(run: &Run<'_>, mut view: View, inspector: Option<&Inspector<'_>>) -> std::result::Result<Outcome, Error> {
     let mirror =
         run.data.filter(|data| data.is_recorded).map(|data| Mirror::new(data.path, data.injection)).transpose()?;
     let settings = Settings {
@@ -38,6 +39,7 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
     // A search of images gains little from the steps, and `sim exec --data` must play the same runs as that search.
     tracer.preempts = run.data.is_none() && super::preemption::is_drawn(run.seed);
     tracer.lags = Lags::of_seed(run.seed);
+    inspector.map_or(Ok(()), |inspector| tracer.inspect(inspector))?;
     let launch = Launch {
         host: 0,
         key: run.boot.number,
@@ -56,6 +58,11 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
     {
         ending = halt.into_ending()?;
     }
+    // A run that spins is not played again, because that would take as long.
+    let is_hanging = matches!(ending, Ending::Spins(_))
+        || inspector.is_some() && matches!(ending, Ending::Stuck(_) | Ending::TimeIsUp);
+    let sightings =
+        tracer.take_sightings(is_hanging).or_else(|halt| halt.into_ending().map(|_| Sightings::default()))?;
     let last_output = tracer.jobs.values().map(|job| job.output.last()).collect();
     let refusals = tracer.fallbacks.refusals();
     let Film { calls, digest, text: film, .. } = tracer.film;
@@ -71,6 +78,8 @@ pub fn trace(run: &Run<'_>, mut view: View) -> std::result::Result<Outcome, Erro
         refusals,
         film,
         recording,
+        assertions: tracer.assertion_file.assertions,
+        sightings,
     })
 }
 
@@ -85,7 +94,8 @@ impl Tracer {
                 }
                 Stop::Deadline => Ending::TimeIsUp,
                 Stop::Idle => {
-                    let calls = self.threads.values().filter_map(|thread| thread.call.as_ref());
+                    let calls =
+                        self.threads.values().filter(|it| !it.has_retired()).filter_map(|thread| thread.call.as_ref());
                     Ending::Stuck(calls.map(ToString::to_string).collect())
                 }
             });

@@ -136,7 +136,7 @@ impl Tracer {
         } else if file.status.st_dev == mirror.device {
             watch.storage.changes_disk |= is_change;
             watch.storage.syncs_disk |= is_change && access == Access::Sync;
-        } else if file.is(libc::S_IFREG) {
+        } else if file.is(libc::S_IFREG) && !self.assertion_file.is(&file.status) {
             let id = (file.status.st_dev, file.status.st_ino);
             watch.follow_survivor(id, access);
             if is_change {

@@ -42,7 +42,7 @@ pub fn hurry() -> std::result::Result<(), Error> {
     kernel::interrupt_each(FAST_TICK).doing("start a timer")
 }
 
-fn name(tracee: Tracee) -> String {
+pub fn name(tracee: Tracee) -> String {
     let name = std::fs::read(tracee.proc("comm")).unwrap_or_default();
     format!("thread {} ({})", tracee.0, String::from_utf8_lossy(&name).trim_end())
 }

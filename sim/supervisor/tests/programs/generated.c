@@ -143,6 +143,8 @@ static void show(const char *bytes, long count) {
 }
 
 static void receive(int slot) {
+  // Linux itself logs it as a bug of the program if a read takes the bytes at which another thread peeks.
+  if (kinds[slot] == TCP && waiter.is_running && waiter.flags == (MSG_WAITALL | MSG_PEEK)) return;
   char bytes[sizeof(struct signalfd_siginfo)] = {0};
   size_t len = kinds[slot] == SIGNALS ? sizeof bytes : 1 + below(12);
   static const int choices[] = {0, 0, 0, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};

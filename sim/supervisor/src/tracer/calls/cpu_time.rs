@@ -102,6 +102,10 @@ impl Tracer {
 
     /// The same for a thread at the first instruction of a handler, whose second argument is the description.
     pub(in crate::tracer) fn disguise_handled_signal(&self, tracee: Tracee) -> Result<()> {
-        self.disguise_signal_at(tracee, ptrace::getregs(tracee.0).doing("read the registers of a thread")?.rsi, &SIGINFO)
+        self.disguise_signal_at(
+            tracee,
+            ptrace::getregs(tracee.0).doing("read the registers of a thread")?.rsi,
+            &SIGINFO,
+        )
     }
 }

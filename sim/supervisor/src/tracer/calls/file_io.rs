@@ -158,6 +158,9 @@ impl Tracer {
         dice: &mut Dice,
     ) -> Result<Step> {
         call.show(&data);
+        if self.assertion_file.is(&access.file.status) {
+            self.read_assertions(call, &data)?;
+        }
         let count = data.len() as i64;
         match self.record_write(access, data, dice)? {
             Some(sync) => self.await_sync(call, sync),

@@ -49,6 +49,7 @@ pub(super) use self::status::Inodes;
 pub(super) use self::syncs::RunningSync;
 pub(super) use self::system_v::ObjectTimes;
 pub(super) use self::timers::Timers;
+pub(super) use self::transfer::Buffers;
 use super::call::Call;
 use super::descriptors::Descriptor;
 use super::{Result, Step, Tracer, unsupported};
@@ -80,13 +81,13 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         nanosleep | clock_nanosleep => Tracer::sleep,
         alarm | setitimer | getitimer => Tracer::alarm,
         timerfd_create => Tracer::create_timer_file,
- timerfd_settime | timerfd_gettime => Tracer::timer_file,
+        timerfd_settime | timerfd_gettime => Tracer::timer_file,
         timer_create => Tracer::create_posix_timer,
         timer_settime | timer_gettime | timer_getoverrun | timer_delete => Tracer::posix_timer,
         adjtimex | clock_adjtime => Tracer::clock_status,
         semop | semtimedop | msgsnd | msgrcv => Tracer::use_object,
- semctl | msgctl | shmctl => Tracer::control_object,
- shmdt => Tracer::detach_memory,
+        semctl | msgctl | shmctl => Tracer::control_object,
+        shmdt => Tracer::detach_memory,
         futex => Tracer::futex,
 
         clone | fork | vfork => Tracer::spawn,
@@ -155,7 +156,7 @@ fn treatment(number: Sysno) -> Option<Treatment> {
         | sched_setattr
         | sched_rr_get_interval => Tracer::policy,
         getcpu | sched_getaffinity | sched_setaffinity | sched_yield | sysinfo => Tracer::machine,
- getrusage | times => Tracer::tell_usage,
+        getrusage | times => Tracer::tell_usage,
 
         access | chdir | readlink | getxattr | lgetxattr | listxattr | llistxattr => {
             return Some(Treatment::Real(Some(0)));

@@ -119,6 +119,12 @@ impl Tracer {
         if is_public { SocketAddrV4::new(public, bound.port()) } else { specified(bound) }
     }
 
+    /// The port to which a call writes, if its descriptor is a connection.
+    pub(in crate::tracer) fn peer_port(&mut self, call: &Call) -> Option<u16> {
+        let end = self.sockets.end(&self.descriptor(call, call.int(0)).ok()?)?;
+        Some(self.network.address(end.peer()).port())
+    }
+
     /// Fails once after a connection was refused or reset. EPIPE is left to the next write, which the kernel lets fail with a signal.
     pub(super) fn check_connection(&mut self, end: EndId) -> Result<()> {
         if self.network.error(end) == Some(Errno::EPIPE) {

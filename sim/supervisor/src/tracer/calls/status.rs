@@ -157,7 +157,8 @@ impl Tracer {
             let [device, inode, links, mode_and_user, _, _, len, _, sectors, ..] = words;
             let (mode, modified) = (mode_and_user as u32, [words[11], words[12]]);
             let times = Times { changed: [words[13], words[14]], ..Times::all(modified) };
-            let mut file = self.inodes.disguise(Status { device, inode, mode, links, len, sectors, times }, self.date());
+            let mut file =
+                self.inodes.disguise(Status { device, inode, mode, links, len, sectors, times }, self.date());
             let is_compiled = |path: PathBuf| self.inodes.is_compiled_python(call, &path);
             if file.times.modified == MACHINE_DATE && path.is_some_and(is_compiled) {
                 file.times = Times::all(modified);

@@ -136,7 +136,8 @@ impl Tracer {
         let alters = |call: &Call| {
             !call.is_on_semaphores() || !operations(call).is_ok_and(|all| all.iter().all(|[_, change, _]| *change == 0))
         };
-        let mut waiters: Vec<_> = calls.filter(|it| is_waiter(it)).map(|it| (alters(it), it.began, it.tracee)).collect();
+        let mut waiters: Vec<_> =
+            calls.filter(|it| is_waiter(it)).map(|it| (alters(it), it.began, it.tracee)).collect();
         waiters.sort();
         for (.., tracee) in waiters {
             let mut call = self.thread(tracee).call.take().expect("it waits in a call");
@@ -170,7 +171,8 @@ impl Tracer {
                 && call.int(0) == query.int(0)
                 && let Some([semaphore, change, _]) = stuck_operation(call)?
             {
-                count += i64::from(semaphore == i64::from(query.int(1)) && (change == 0) == (query.int(2) == libc::GETZCNT));
+                count +=
+                    i64::from(semaphore == i64::from(query.int(1)) && (change == 0) == (query.int(2) == libc::GETZCNT));
             }
             Ok(false)
         })?;

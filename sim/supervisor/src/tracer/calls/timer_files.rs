@@ -34,7 +34,8 @@ impl Tracer {
         self.origin(call.int(0))?;
         let fd = call.run()?;
         if fd >= 0 {
-            let file = TimerFile { copy: self.descriptor(call, fd as i32)?.fd, holder: Some((call.process, fd as i32)) };
+            let file =
+                TimerFile { copy: self.descriptor(call, fd as i32)?.fd, holder: Some((call.process, fd as i32)) };
             self.timers.add_file(self.host, call.int(0), file);
         }
         Ok(Step::Answer(fd))
@@ -69,7 +70,11 @@ impl Tracer {
     }
 
     /// For a process that has ended, or may have closed those of its descriptors for which `is_concerned` holds.
-    pub(in crate::tracer) fn follow_timer_files(&mut self, process: Pid, is_concerned: impl Fn(i32) -> bool) -> Result<()> {
+    pub(in crate::tracer) fn follow_timer_files(
+        &mut self,
+        process: Pid,
+        is_concerned: impl Fn(i32) -> bool,
+    ) -> Result<()> {
         let concerned = self.timers.files().filter_map(|(key, timer)| {
             let holder = timer.holder.filter(|(owner, fd)| *owner == process && is_concerned(*fd))?;
             Some((key, holder, Rc::clone(&timer.copy)))

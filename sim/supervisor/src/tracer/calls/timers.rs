@@ -127,7 +127,8 @@ impl Timers {
     }
 
     pub(super) fn add_file(&mut self, host: HostId, clock: i32, file: TimerFile) {
-        let serial = self.0.keys().filter_map(|(_, name)| if let Name::File(it) = name { Some(it + 1) } else { None }).max();
+        let serial =
+            self.0.keys().filter_map(|(_, name)| if let Name::File(it) = name { Some(it + 1) } else { None }).max();
         self.0.insert(Name::of_file(serial.unwrap_or(0)), Timer { file: Some(file), ..Timer::new(host, clock) });
     }
 
@@ -284,7 +285,10 @@ impl Tracer {
         let thread = (method == libc::SIGEV_THREAD_ID).then_some(Tracee(Pid::from_raw(thread as i32)));
         let signal =
             (method != libc::SIGEV_NONE).then_some(TimerSignal { process, thread, signal, timer: number, value });
-        self.timers.0.insert((process, Name::Posix(number)), Timer { signal, creator: Some(call.tracee), ..Timer::new(self.host, call.int(0)) });
+        self.timers.0.insert(
+            (process, Name::Posix(number)),
+            Timer { signal, creator: Some(call.tracee), ..Timer::new(self.host, call.int(0)) },
+        );
         Ok(Step::Answer(0))
     }
 

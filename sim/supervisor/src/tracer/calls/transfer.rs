@@ -202,7 +202,12 @@ impl Tracer {
     }
 
     /// For an [orphan](super::closing) whose work the tracer cannot do. `None` if its file is ready, so that the run has to end.
-    pub(super) fn await_as_orphan(&self, call: &mut Call, file: &Descriptor, events: PollFlags) -> Result<Option<Step>> {
+    pub(super) fn await_as_orphan(
+        &self,
+        call: &mut Call,
+        file: &Descriptor,
+        events: PollFlags,
+    ) -> Result<Option<Step>> {
         if !call.is_orphan || is_ready(&file.fd, events).doing("poll a descriptor of the program")? {
             return Ok(None);
         }
@@ -210,7 +215,14 @@ impl Tracer {
     }
 
     /// If the wait is cut short, the call returns the `count` of its bytes so far.
-    fn await_file(&self, call: &mut Call, file: Descriptor, events: PollFlags, until: Until, count: u64) -> Result<Step> {
+    fn await_file(
+        &self,
+        call: &mut Call,
+        file: Descriptor,
+        events: PollFlags,
+        until: Until,
+        count: u64,
+    ) -> Result<Step> {
         let timeout = match events {
             _ if !file.is(S_IFSOCK) => None,
             PollFlags::POLLIN => Some(getsockopt(&file.fd, sockopt::ReceiveTimeout)?),
@@ -237,7 +249,8 @@ impl Tracer {
         let flags = call.message_flags();
         let is_tcp = self.sockets.is_tcp(&file);
         let is_tcp_read = is_tcp && events == PollFlags::POLLIN && call.offset().is_none();
-        let is_short_read = matches!(call.number, Sysno::read | Sysno::recvfrom) && (1..=MAX_PROXIED).contains(&call.args[2]);
+        let is_short_read =
+            matches!(call.number, Sysno::read | Sysno::recvfrom) && (1..=MAX_PROXIED).contains(&call.args[2]);
         let is_proxied = is_tcp_read && (call.is_orphan || flags & libc::MSG_TRUNC != 0 || is_short_read)
             || call.is_orphan && call.moves_only_bytes()?;
         let result = if is_proxied {
@@ -314,7 +327,8 @@ impl Tracer {
             }
             if call.number == Sysno::recvmsg && !is_tcp {
                 self.disguise_stamps(call, &file)?;
-            } else if call.number == Sysno::read && self.job(call.tracee).has_signalfd && file.is_anonymous("signalfd") {
+            } else if call.number == Sysno::read && self.job(call.tracee).has_signalfd && file.is_anonymous("signalfd")
+            {
                 for offset in (0..count).step_by(size_of::<libc::signalfd_siginfo>()) {
                     self.disguise_signal_at(call.tracee, call.args[1] + offset, &SIGNALFD_SIGINFO)?;
                 }

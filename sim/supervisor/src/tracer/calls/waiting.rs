@@ -85,17 +85,26 @@ impl Tracer {
     fn add_errors_to_events(&self, call: &Call, epoll: &OwnedFd, result: i64) -> Result<()> {
         const SIZE: usize = size_of::<libc::epoll_event>();
         let events = call.tracee.read(call.args[1], SIZE * result.max(0) as usize)?;
-        for (&[found, _, _, _, data @ ..], address) in events.as_chunks::<SIZE>().0.iter().zip((call.args[1]..).step_by(SIZE)) {
+        for (&[found, _, _, _, data @ ..], address) in
+            events.as_chunks::<SIZE>().0.iter().zip((call.args[1]..).step_by(SIZE))
+        {
             if found & libc::EPOLLHUP as u8 != 0 {
                 let listing = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", epoll.as_raw_fd()));
                 // tfd: 5 events: 19 data: 7 pos:0 ino:1f3a sdev:9
                 let inode_of = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-                    ["tfd:", _, _, _, _, own, _, inode, ..] if u64::from_str_radix(own, 16) == Ok(u64::from_ne_bytes(data)) => {
+                    ["tfd:", _, _, _, _, own, _, inode, ..]
+                        if u64::from_str_radix(own, 16) == Ok(u64::from_ne_bytes(data)) =>
+                    {
                         u64::from_str_radix(inode.strip_prefix("ino:")?, 16).ok()
                     }
                     _ => None,
                 };
-                if listing.doing("list the files of an epoll")?.lines().filter_map(inode_of).any(|it| self.has_error(it)) {
+                if listing
+                    .doing("list the files of an epoll")?
+                    .lines()
+                    .filter_map(inode_of)
+                    .any(|it| self.has_error(it))
+                {
                     call.tracee.write(address, &[found | libc::EPOLLERR as u8])?;
                 }
             }
