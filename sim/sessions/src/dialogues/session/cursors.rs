@@ -265,7 +265,7 @@ impl Model {
             }
             PortalMessage::Describe(name) => {
                 assume(!self.session.portal(name)?.is_done)?;
-                self.describe_portal(name, false)?;
+                self.describe_portal(name, is_last)?;
             }
             PortalMessage::Close(name) => self.session.portals[name] = None,
         }

@@ -115,6 +115,18 @@ impl Request {
         }
     }
 
+    /// Whether it belongs to the last statement of a pipeline. A Describe does if only the Execute of its portal follows.
+    fn is_last_before(&self, rest: &[Self]) -> bool {
+        match (self, rest) {
+            (
+                Self::Portal(PortalMessage::Describe(described)),
+                [Self::Portal(PortalMessage::Execute { name, describes: false, .. })],
+            ) => described == name,
+            (Self::Portal(PortalMessage::Describe(_)), _) => false,
+            _ => rest.is_empty(),
+        }
+    }
+
     pub fn command(&self) -> Option<&Command> {
         if let Self::Unnamed { command, .. } = self { Some(command) } else { None }
     }
@@ -164,7 +176,7 @@ impl Model {
             _ if is_skipped => Ok(()),
             Batch::Query(commands) => model.query_message(commands),
             Batch::Pipeline(requests, ending) => (1..).zip(requests).try_for_each(|(number, request)| {
-                model.request(request, number == requests.len() && *ending == Ending::Sync)
+                model.request(request, *ending == Ending::Sync && request.is_last_before(&requests[number..]))
             }),
         };
         model.report(outcome)?;
