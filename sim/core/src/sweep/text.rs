@@ -1,6 +1,6 @@
 //! Formats a summary for a terminal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::Range;
 
@@ -69,7 +69,7 @@ impl Figures<'_> {
             };
             row(1, "", format!("{} not played: {why}", number(self.skipped)));
         }
-        for problem in self.problems(partial) {
+        for problem in self.problems(partial).into_iter().chain(self.why_untested()) {
             row(8, "", problem);
         }
         row(1, "scenarios", by_name(self.scenarios));
@@ -126,6 +126,14 @@ impl Figures<'_> {
             row(2, "confidence", self.confidence());
         }
         text
+    }
+
+    /// The first message of each kind of run that has tested nothing. Its cause is mostly in the user's file, and needs no replay.
+    fn why_untested(&self) -> Vec<String> {
+        let mut signatures = BTreeSet::new();
+        let untested = self.failures.iter().filter(|it| !it.outcome.is_broken());
+        let firsts = untested.filter(|it| signatures.insert(it.outcome.signature()));
+        firsts.filter_map(|it| Some(format!("seed {}: {}", it.seed, it.outcome.finding()?.message))).collect()
     }
 
     pub fn text(&self, partial: bool) -> String {
