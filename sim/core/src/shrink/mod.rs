@@ -131,7 +131,8 @@ pub(crate) fn shrink_with<S: System>(
     // A worker does not return the remarks of a report.
     let failure = &trials.original.report.outcome;
     let last_replayer = if worker::was_lost(failure) { replayer } else { &Replayer::here(failure) };
-    let (report, _) = last_replayer.play::<S>(&best, Purpose::Verdict);
+    // To explain a failure can take dozens of further runs. After the time limit, that is left to a replay.
+    let (report, _) = last_replayer.play::<S>(&best, if out_of_time { Purpose::Shrinking } else { Purpose::Verdict });
     // The first of these is the scenario itself.
     let others = with_other_seeds::<S>(std::slice::from_ref(&best), OTHER_DICE as usize).split_off(1);
     let FailureCount { failed: steadiness, played: other_seeds } =
