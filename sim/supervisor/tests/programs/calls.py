@@ -277,6 +277,39 @@ def locks():
         print(os.WEXITSTATUS(os.waitpid(pid, 0)[1]))
 
 
+def changes():
+    file = os.open("changes", os.O_RDWR | os.O_CREAT, 0o600)
+    os.write(file, b"x")
+    for name, *args in [
+        ("chmod", b"changes", 0o640),
+        ("fchmod", file, 0o600),
+        ("fchmodat", HERE, b"changes", 0o640),
+        ("chown", b"changes", -1, -1),
+        ("lchown", b"changes", -1, -1),
+        ("fchown", file, -1, -1),
+        ("fchownat", HERE, b"changes", -1, -1),
+    ]:
+        before = os.stat(file)
+        time.sleep(SHORT)
+        result, after = call(name, *args), os.stat(file)
+        print(name, result, after.st_ctime > before.st_ctime, after.st_mtime == before.st_mtime)
+    with mmap.mmap(file, 1) as mapping:
+        mapping[0] = 1
+        mapping.flush()
+    print("mmap", os.stat(file).st_mtime > after.st_mtime)
+
+
+def objects():
+    status, memory = words(), call("shmget", 0, 4096, 0o600)
+    print(call("shmdt", call("shmat", memory)), call("shmctl", memory, 2, status), call("shmctl", memory, 0))
+    print([abs(moment - time.time()) < 60 for moment in status[7:10]])
+    timer = call("timerfd_create", 1)
+    print(call("timerfd_settime", timer, 0, words(0, 0, 0, NANOS)), call("dup2", timer, timer) == timer)
+    print(os.read(timer, 8), call("waitid", os.P_PID, child(lambda: 0), 0, os.WEXITED))
+    reader, writer = os.pipe()
+    print(os.write(writer, b"abc"), call("ioctl", reader, 0x541B, status), status[0] & 0xFFFF)
+
+
 def machine():
     status = words()
     print(call("getrandom", status, 16), status[0] != status[1], status[2], call("getrandom", 8, 8))
@@ -294,7 +327,7 @@ def machine():
 
 
 signal.signal(signal.SIGALRM, lambda *_: None)
-for part in (clocks, futexes, processes, signals, pipes, sockets, files, locks, machine):
+for part in (clocks, futexes, processes, signals, pipes, sockets, files, locks, changes, objects, machine):
     print("==", part.__name__, flush=True)
     part()
     for thread in threading.enumerate()[1:]:

@@ -24,3 +24,17 @@ pub fn calls_of_threads() -> String {
 fn sockets_within_a_host_act_like_the_kernel_s() {
     compare(&Place::new(), "python3 -SI sockets.py");
 }
+
+/// Each program is a line of calls with their results, so a difference shows how it came about.
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn generated_programs_agree_with_linux() {
+    let (place, count) = (Place::new(), effort::scaled(20_000));
+    place.run(0, "cc -Wall -Wextra -Werror -pthread generated.c -o generated");
+    let expected = place.run(0, &format!("./generated linux 0 {count}"));
+    let found = place.run(0, &format!("sim exec --duration 1d -- ./generated supervised 0 {count}"));
+    assert_eq!(expected.lines().count() as u64, count);
+    for (expected, found) in expected.lines().zip(found.lines()) {
+        assert_eq!(found, expected);
+    }
+}

@@ -109,3 +109,13 @@ fn servers_repeat() {
         );
     }
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn no_clock_or_counter_of_the_kernel_leaks() {
+    let place = Place::new();
+    place.run(0, "cc -Wall -Wextra -Werror -pthread leaks.c -o leaks");
+    let [first, second] = [(); 2].map(|()| place.run(0, "sim exec -- ./leaks"));
+    assert_eq!(first, second);
+    assert!(first.contains("the parent has waited") && first.contains("stamp 1735689600."), "{first}");
+}

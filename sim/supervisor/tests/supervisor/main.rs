@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "the programs are real, and so are their files")]
 
 mod aim;
+mod assertions;
 mod cluster;
 mod comparison;
 mod crash;
@@ -12,6 +13,7 @@ mod disk;
 mod exec;
 mod mistakes;
 mod processor;
+mod stacks;
 mod sweep;
 mod travel;
 mod verdicts;
