@@ -108,6 +108,23 @@ fn the_workers_of_the_node_example_race_until_they_are_repaired() {
 
 #[test]
 #[ignore = "needs PostgreSQL, and the rights of the supervisor"]
+fn a_kill_strands_a_job_and_sends_a_mail_twice_until_they_are_repaired() {
+    let folder = Folder::new();
+    folder.sim("new mail.toml --kind workers", 0);
+    let once = "  grep -qsx \"mail $WORKER\" $OUTBOX || echo";
+    folder.write("mail.repaired.toml", folder.read("mail.toml").replace("  echo", once));
+    let stranded = applications().join("jobs/stranded").display().to_string();
+    for (file, anomaly) in [("mail", "no-mail-is-sent-twice"), (&stranded, "no-job-is-stranded")] {
+        let sweep = format!("sweep --scenario '{file}.toml' --seeds 0..20 --jobs 1 --reports 0 --max-failures 1");
+        let summary = folder.json(&sweep, 1);
+        assert_eq!(summary["failures"][0]["outcome"]["anomaly"], anomaly);
+        folder.sim(&format!("replay {} --scenario '{file}.repaired.toml'", summary["failures"][0]["trace"]), 0);
+        folder.sim(&format!("sweep --scenario '{file}.repaired.toml' --seeds 0..{}", effort::scaled(200)), 0);
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL, and the rights of the supervisor"]
 fn workers_that_test_nothing_do_not_pass() {
     let play = |top: &str, command: &str, code| {
         workers(top, 1, command, "").sim("--scenario a.toml --seed 1 --faults none", code)

@@ -109,7 +109,7 @@ impl Overrides {
             2 + below(random, 3) as u32,
         );
         let reset = self.cluster.faults != Some(FaultsMode::None)
-                && self.cluster.only().is_none_or(|names| names.contains(&FaultName::Reset));
+            && self.cluster.only().is_none_or(|names| names.contains(&FaultName::Reset));
         let frame = Frame {
             sessions: self.clients.unwrap_or(clients),
             turns: self.ops.unwrap_or(TURNS),
