@@ -91,22 +91,6 @@ fn a_rule_that_also_breaks_in_a_serial_order_is_no_race() {
 }
 
 #[test]
-#[ignore = "needs PostgreSQL, npm, and the rights of the supervisor"]
-fn the_workers_of_the_node_example_race_until_they_are_repaired() {
-    let folder = Folder::new();
-    for name in ["package.json", "mailer.cjs", "mailer.toml", "mailer.repaired.toml"] {
-        folder.write(name, std::fs::read(applications().join("node").join(name)).unwrap());
-    }
-    let install = ["install", "--prefix", ".", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"];
-    assert!(Command::new("npm").args(install).current_dir(folder.path("")).status().unwrap().success());
-    let summary = folder.json("sweep --scenario mailer.toml --seeds 0..40 --jobs 1 --reports 0 --max-failures 1", 1);
-    let failure = &summary["failures"][0];
-    // The statement has the value of its parameter.
-    assert_has(&failure["outcome"]["evidence"].to_string(), &["SET sender = 'sender 1'", "waits for a lock of T"]);
-    folder.sim(&format!("replay {} --scenario mailer.repaired.toml", failure["trace"]), 0);
-}
-
-#[test]
 #[ignore = "needs PostgreSQL, and the rights of the supervisor"]
 fn a_kill_strands_a_job_and_sends_a_mail_twice_until_they_are_repaired() {
     let folder = Folder::new();

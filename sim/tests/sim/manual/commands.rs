@@ -1,4 +1,4 @@
-//! Runs the commands of the README and the tutorial, and compares what they print with what the pages quote.
+//! Runs the commands of the README and of the tutorial, which is the guide to the engine, and compares what they print with what the pages quote.
 //!
 //! The language of a code block says what the block holds:
 //!
@@ -11,9 +11,8 @@
 //! Nothing is compiled here. `cargo run` stands for a program that is already built, and the edit of the tutorial for
 //! the planted bug that does the same.
 
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::Command;
 
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 
@@ -30,8 +29,6 @@ const TUTORIAL_BUG: &str = "raft-uptodate-index-only";
 /// What a page asks its reader to do.
 enum Step {
     Sim(Call),
-    Serve(Call),
-    Psql(Call),
     /// `cargo test`, which is what runs this file.
     Test,
     Edit {
@@ -65,8 +62,6 @@ impl Step {
             ["cargo", "run", "--profile", "edit", "--bin", "sim-nodes", "--", arguments @ ..] => {
                 Step::Sim(call(&[arguments, &["--system", "nodes"]].concat()))
             }
-            ["cargo", "run", "-p", "cli", "--", "serve", arguments @ ..] => Step::Serve(call(arguments)),
-            ["psql", arguments @ ..] => Step::Psql(call(arguments)),
             ["cargo", "test"] => Step::Test,
             ["git", "restore", file] => Step::Restore { file: (*file).to_string() },
             _ => panic!("this test does not know how to run `{line}`"),
@@ -76,11 +71,7 @@ impl Step {
     fn all_of_block(language: &str, text: &str) -> Vec<Step> {
         match language {
             "sh" => text.lines().map(|line| Step::command(line, None)).collect(),
-            "console" => {
-                let text = text.strip_prefix("$ ").expect("a console block begins with a command");
-                let parts = text.split("\n$ ").map(|part| part.split_once('\n').unwrap_or((part, "")));
-                parts.map(|(line, quoted)| Step::command(line, Some(quoted))).collect()
-            }
+            "console" => console_commands(text).map(|(line, quoted)| Step::command(line, Some(quoted))).collect(),
             "toml" => {
                 let example = read(EXAMPLE);
                 assert!(text.lines().all(|line| example.contains(line)), "the quote differs from {EXAMPLE}:\n{text}");
@@ -97,20 +88,31 @@ impl Step {
     }
 
     fn all_of_page(page: &str) -> Vec<Step> {
-        let (mut steps, mut language, mut block) = (Vec::new(), String::new(), String::new());
-        for event in Parser::new(&read(page)) {
-            match event {
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(name))) => {
-                    language = name.to_string();
-                    block.clear();
-                }
-                Event::Text(text) => block.push_str(&text),
-                Event::End(TagEnd::CodeBlock) => steps.extend(Step::all_of_block(&language, &block)),
-                _ => {}
-            }
-        }
-        steps
+        blocks(page).iter().flat_map(|(language, text)| Step::all_of_block(language, text)).collect()
     }
+}
+
+/// The language and the text of each code block.
+pub fn blocks(page: &str) -> Vec<(String, String)> {
+    let (mut blocks, mut language, mut block) = (Vec::new(), String::new(), String::new());
+    for event in Parser::new(&read(page)) {
+        match event {
+            Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(name))) => {
+                language = name.to_string();
+                block.clear();
+            }
+            Event::Text(text) => block.push_str(&text),
+            Event::End(TagEnd::CodeBlock) => blocks.push((language.clone(), block.clone())),
+            _ => {}
+        }
+    }
+    blocks
+}
+
+/// Each command with its quoted output.
+pub fn console_commands(block: &str) -> impl Iterator<Item = (&str, &str)> {
+    let block = block.strip_prefix("$ ").expect("a console block begins with a command");
+    block.split("\n$ ").map(|part| part.split_once('\n').unwrap_or((part, "")))
 }
 
 impl Call {
@@ -120,18 +122,18 @@ impl Call {
         // The simulator exits with 1 if a universe fails. Where the page quotes the output, that says which is right.
         let is_expected = output.status.success() || self.quoted.is_some() && output.status.code() == Some(1);
         assert!(is_expected, "{command:?} ended with {}:\n{printed}{errors}", output.status);
-        self.compare(&printed);
+        if let Some(quoted) = &self.quoted {
+            assert_quoted(&self.arguments.join(" "), quoted, &printed);
+        }
     }
+}
 
-    fn compare(&self, printed: &str) {
-        let Some(quoted) = &self.quoted else { return };
-        assert!(
-            lines_match(&quoted.lines().collect::<Vec<_>>(), &printed.lines().collect::<Vec<_>>()),
-            "the page is outdated: correct the quote, and the text around it.\nFor `{}` it quotes:\n{quoted}\nBut the \
-             program prints:\n{printed}",
-            self.arguments.join(" ")
-        );
-    }
+pub fn assert_quoted(command: &str, quoted: &str, printed: &str) {
+    assert!(
+        lines_match(&quoted.lines().collect::<Vec<_>>(), &printed.lines().collect::<Vec<_>>()),
+        "the page is outdated: correct the quote, and the text around it.\nFor `{command}` it quotes:\n{quoted}\nBut the \
+         program prints:\n{printed}"
+    );
 }
 
 fn lines_match(quoted: &[&str], printed: &[&str]) -> bool {
@@ -163,33 +165,6 @@ fn directory_with(file: &str) -> tempfile::TempDir {
     directory
 }
 
-/// A running `orrery serve`, which ends with the test.
-struct Server(Child);
-
-impl Server {
-    fn start(call: &Call, directory: &Path) -> Server {
-        let program = Path::new(SIM).with_file_name("orrery");
-        let mut command = Command::new(&program);
-        command.arg("serve").args(&call.arguments).current_dir(directory).stdout(Stdio::piped());
-        let started = command.spawn();
-        let mut server = Server(started.unwrap_or_else(|error| {
-            panic!("{}: {error}. `cargo test` builds it unless `-p` leaves it out", program.display())
-        }));
-        // Without this line the port may be another server's, which psql must not reach.
-        let mut ready = String::new();
-        BufReader::new(server.0.stdout.as_mut().unwrap()).read_line(&mut ready).unwrap();
-        assert!(!ready.is_empty(), "the server did not start");
-        call.compare(&ready);
-        server
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.0.kill().and_then(|()| self.0.wait()).expect("the server can be stopped");
-    }
-}
-
 #[test]
 #[ignore = "needs an optimised program in SIM_PROGRAM"]
 fn the_readme_s_simulator_prints_what_is_quoted() {
@@ -201,29 +176,11 @@ fn the_readme_s_simulator_prints_what_is_quoted() {
                 call.run(Command::new(crate::program::program()).current_dir(&directory));
                 compared += usize::from(call.quoted.is_some());
             }
-            // The next test runs the server.
-            Step::Test | Step::Serve(_) | Step::Psql(_) => {}
+            Step::Test => {}
             Step::Edit { .. } | Step::Restore { .. } => panic!("no test follows an edit in the README"),
         }
     }
     assert!(compared > 0, "the README quotes no run");
-}
-
-#[test]
-#[ignore = "needs psql and the ports that the README names; .ci/run runs it"]
-fn the_readme_s_server_answers_psql() {
-    let directory = tempfile::tempdir().unwrap();
-    let (mut servers, mut compared) = (Vec::new(), 0);
-    for step in Step::all_of_page("README.md") {
-        if let Step::Serve(call) = step {
-            servers.push(Server::start(&call, directory.path()));
-        } else if let Step::Psql(call) = step {
-            assert!(!servers.is_empty(), "the README uses psql before it starts a server");
-            call.run(Command::new("psql").arg("--no-psqlrc"));
-            compared += 1;
-        }
-    }
-    assert!(compared > 0, "the README asks its server nothing");
 }
 
 #[test]
@@ -232,7 +189,7 @@ fn the_tutorial_finds_its_bug() {
     let sim = PathBuf::from(std::env::var_os("SIM_WITH_PLANTS").expect("SIM_WITH_PLANTS is set: see CONTRIBUTING.md"));
     let directory = directory_with("traces/tutorial.json");
     let (mut edited, mut runs_with_bug) = (None, 0);
-    for step in Step::all_of_page("docs/tutorial.md") {
+    for step in Step::all_of_page("docs/guides/engine.md") {
         match step {
             Step::Edit { file, .. } => edited = Some(file),
             Step::Restore { file } => assert_eq!(edited.take(), Some(file), "the tutorial restores another file"),
@@ -245,7 +202,7 @@ fn the_tutorial_finds_its_bug() {
                 }
                 call.run(&mut command);
             }
-            Step::Test | Step::Serve(_) | Step::Psql(_) => panic!("this test runs only the simulator"),
+            Step::Test => panic!("this test runs only the simulator"),
         }
     }
     assert!(runs_with_bug > 0 && edited.is_none(), "the tutorial must plant its bug, and fix it again");
@@ -254,7 +211,7 @@ fn the_tutorial_finds_its_bug() {
 #[test]
 fn the_tutorial_edits_a_line_that_exists() {
     let mut edits = 0;
-    for step in Step::all_of_page("docs/tutorial.md") {
+    for step in Step::all_of_page("docs/guides/engine.md") {
         if let Step::Edit { file, old_line } = step {
             assert_eq!(read(&file).lines().filter(|line| *line == old_line).count(), 1, "{file}: {old_line}");
             edits += 1;

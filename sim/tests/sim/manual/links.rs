@@ -100,7 +100,7 @@ fn is_missing_path(word: &str, files: &[PathBuf]) -> bool {
 fn links_anchors_and_source_paths_exist() {
     let files = files(Path::new(""));
     let pages: Vec<_> = files.iter().filter(|file| has_extension(file, "md")).collect();
-    assert!(pages.iter().any(|page| page.ends_with("docs/tutorial.md")), "the manual was not found");
+    assert!(pages.iter().any(|page| page.ends_with("docs/guides/engine.md")), "the manual was not found");
     let mut broken = Vec::new();
     for path in pages {
         let page = Page::parse(&read(path));

@@ -1,9 +1,11 @@
-//! Keeps the manual true: its [`links`] lead somewhere, and the [`commands`] of the README and the tutorial print what
+//! Keeps the manual true: its [`links`] lead somewhere, and the [`commands`] of the README and the guides print what
 //! these pages quote.
 
 #![expect(clippy::disallowed_methods, reason = "reads files of the repository, and the environment")]
 
 mod commands;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod guides;
 mod links;
 
 use std::fs;
