@@ -130,7 +130,7 @@ impl Reader<'_> {
         if let Some(item) = direction.filter(|_| allows_commands) {
             return Err(item.flaw(
                 format!("this `{}` is for the simulated cluster", item.key),
-                "remove it, or run the file there",
+                "remove it, or run the file there, which needs scripts in place of workers",
             ));
         }
         let mut test = Test::of(other_system.unwrap_or(ABILITY), &self.source.file, &top, directed)?;

@@ -77,13 +77,22 @@ const OWN_VARIABLES: [&str; 14] = [
     "N1",
 ];
 
+/// The supervisor sets this variable for all programs.
+const OF_ASSERTIONS: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+
 /// Reads an `[environment]`. `is_taken` tells the variables that the simulator sets.
 pub fn environment(item: Item<'_>, is_taken: fn(&str) -> bool) -> Result<BTreeMap<String, String>, Flaw> {
     let variable = |item: Item<'_>| {
-        if item.key.is_empty() || item.key.contains(['=', '\0']) || is_taken(item.key) {
-            let remedy =
-                if item.key == "PATH" { "commands find your programs without it" } else { "choose another name" };
+        if item.key.is_empty() || item.key.contains(['=', '\0']) || is_taken(item.key) || item.key == OF_ASSERTIONS {
+            let remedy = match item.key {
+                "PATH" => "workers find your programs without it, and a cluster has the keys `programs` and `path`",
+                OF_ASSERTIONS => "remove it: the simulator sets it, to read the assertions of your programs",
+                _ => "choose another name",
+            };
             return Err(item.flaw(format!("a file cannot set the variable {}", quoted(item.key)), remedy));
+        }
+        if item.text()?.contains('\0') {
+            return Err(item.needs("a text without the character NUL"));
         }
         Ok((item.key.to_owned(), item.text()?.to_owned()))
     };

@@ -64,6 +64,7 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
         let nodes = nodes(top.one_of("file", &["node"])?, &client)?;
         let failover = top.get("failover", |item| failover(item, nodes.len()))?;
         let upgrade = top.get("upgrade", |item| upgrade(item, &nodes))?;
+        let is_taken = if upgrade.is_some() { plan::sets_in_upgrade } else { plan::sets };
         let described = [(Kind::Failover, failover.is_some()), (Kind::Upgrade, upgrade.is_some())];
         let faults = top.get("faults", |item| faults(item, described))?;
         let mut programs = texts(top.one_of("file", &["programs"])?)?;
@@ -79,7 +80,7 @@ pub(crate) fn read(file: &str, folder: &Path, content: &[u8]) -> Result<Cluster,
             programs,
             path: top.get("path", texts)?.unwrap_or_default(),
             install: top.get("install", text)?,
-            environment: top.get("environment", |item| environment(item, plan::sets))?.unwrap_or_default(),
+            environment: top.get("environment", |item| environment(item, is_taken))?.unwrap_or_default(),
             faults: faults.unwrap_or_else(|| default_faults(described)),
             leader: top.get("leader", part_of_line)?,
             cues: top.get("cues", |item| item.list().into_iter().map(part_of_line).collect())?.unwrap_or_default(),
@@ -259,7 +260,11 @@ fn upgrade(item: Item<'_>, nodes: &[Node]) -> Result<Upgrade, Flaw> {
     if !nodes.iter().any(|node| node.start.contains("$PROGRAM") || node.start.contains("${PROGRAM}")) {
         return Err(item.flaw("no node would change its program", "write $PROGRAM for the program in `start`"));
     }
-    Ok(Upgrade { old: program("old")?, new: program("new")? })
+    let (old, new) = (program("old")?, program("new")?);
+    if old == new {
+        return Err(item.flaw("the old and the new program are the same", "give each its own name or path"));
+    }
+    Ok(Upgrade { old, new })
 }
 
 /// The kinds of faults that need a table of their name, and whether the file has it.
@@ -314,6 +319,7 @@ pub(crate) mod tests {
             ("#top", "failover = { lose = 1, on = 1, command = 'x' }", 3, "takes over"),
             ("#top", "faults = ['upgrade']", 3, "add a table [upgrade]"),
             ("#top", "upgrade = { old = 'db1', new = 'db2' }", 3, "write $PROGRAM"),
+            ("#top", "environment = { ANTITHESIS_SDK_LOCAL_OUTPUT = 'x' }", 3, "to read the assertions"),
             ("#top", "environment = { N2 = 'x' }", 3, "another name"),
             ("#top", "[[node]]\ncount = 5\nstart = 'x'", 3, "10 nodes"),
             ("count = 5", "duration = '1s'", 5, "move it to the top"),

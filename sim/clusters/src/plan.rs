@@ -28,6 +28,10 @@ pub(crate) fn sets(variable: &str) -> bool {
         || ["PATH", "ADDRESSES", "NODE", "ADDRESS", "DATA", "CLIENT", "SEED", "DURATION_MS"].contains(&variable)
 }
 
+pub(crate) fn sets_in_upgrade(variable: &str) -> bool {
+    variable == "PROGRAM" || sets(variable)
+}
+
 /// The plan of the setups. Only it has their input, which can be large.
 pub(crate) fn of_setups(cluster: &Cluster, paths: &Paths) -> Plan {
     let mut plan = of_nodes(cluster, paths);
@@ -79,6 +83,9 @@ pub(crate) fn of(scenario: &Scenario, paths: &Paths) -> Plan {
     plan.has_priorities = scenario.has_priorities;
     let own_story = scenario.cluster.story().filter(|_| scenario.cluster.file_on_postgres().is_some());
     plan.nodes[0].environment.extend(own_story.map(postgres::row_hold));
+    // Workers may wait for each other's pauses in turn, and that is no hang.
+    let blows = own_story.iter().flat_map(|story| &story.turns).filter_map(|turn| turn.cut?.blow);
+    plan.recovery_limit += Duration::from_micros(blows.fold(0, |sum, blow| blow.for_us.saturating_add(sum)));
     let (first, working, last) = match &scenario.cluster.client {
         Client::BuiltIn(client) => {
             let addresses: Vec<Ipv4Addr> = plan.nodes.iter().map(|node| node.address).collect();

@@ -53,8 +53,8 @@ pub(crate) fn evidence(found: &Finding, Outcome { sightings, destroyed, logs, ..
     let (node, nodes) = (found.node.map(|number| usize::from(number) - 1), logs.len());
     let is_of_node = |it: &&Sighting| node.is_none_or(|node| node == it.host);
     let crashes = sightings.crashes.iter().filter(is_of_node).filter(|it| micros(it.time) <= found.time_us);
-    let hangs =
-        sightings.at_end.iter().filter(is_of_node).filter(|it| node.is_some() || it.stack.own_frame().is_some());
+    let matters = |it: &&Sighting| node.is_some() || it.host >= nodes || it.stack.own_frame().is_some();
+    let hangs = sightings.at_end.iter().filter(is_of_node).filter(matters);
     let on_host = |sighting: &Sighting| {
         let host = if sighting.host < nodes { name(sighting.host) } else { "a client".into() };
         Sighting { thread: format!("on {host}, {}", sighting.thread), ..sighting.clone() }
@@ -79,7 +79,9 @@ pub fn write_core(file: &Saved, arguments: &CoreArguments) -> anyhow::Result<()>
     let nodes = scenario.cluster.nodes.len();
     let named = arguments.node.as_deref().map(|word| {
         let node = (0..nodes).find(|node| name(*node) == word).or((word == "clients").then_some(nodes));
-        node.with_context(|| format!("--node {word}: write n1 to {}, or clients", name(nodes - 1)))
+        node.with_context(|| {
+            format!("--node {word}: write {}, or clients", (0..nodes).map(name).collect::<Vec<_>>().join(", "))
+        })
     });
     let named = named.transpose()?;
     let Run { report, timeline, .. } = Run::try_once(&scenario, None, None)?;

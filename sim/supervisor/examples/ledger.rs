@@ -3,7 +3,7 @@
 //! With the argument `racy`, a thread lets go of the lock between its check and its withdrawal, which breaks the `always`. With
 //! `rich`, no withdrawal is ever refused, so a sweep never meets the `sometimes`.
 
-#![expect(clippy::disallowed_methods, reason = "it is a real program")]
+#![expect(clippy::disallowed_types, reason = "it is a real program")]
 
 use std::sync::Mutex;
 use std::thread;

@@ -116,7 +116,9 @@ impl Assertions {
 
     pub(crate) fn add(&mut self, other: &Self) {
         for (own, other) in [(&mut self.always, &other.always), (&mut self.probes, &other.probes)] {
-            other.iter().for_each(|(message, count)| *own.entry(message.clone()).or_default() += count);
+            for (message, count) in other {
+                *own.entry(message.clone()).or_default() += count;
+            }
         }
     }
 

@@ -60,6 +60,8 @@ pub struct Sighting {
     pub thread: String,
     /// Like `gets SIGSEGV` or `waits in futex`.
     pub deed: String,
+    /// The signal that kills it.
+    pub signal: Option<i32>,
     pub stack: Stack,
 }
 

@@ -1,7 +1,6 @@
 //! Plays scenario files on the installed PostgreSQL: scripts and workers, from the first failure to its repair.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#![expect(clippy::disallowed_methods, reason = "tests files and programs of the host")]
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -34,7 +34,7 @@ pub struct Arguments {
     /// Save a line for each system call, for `diff`
     #[arg(long, value_name = "PATH", conflicts_with_all = ["seeds", "state"])]
     film: Option<PathBuf>,
-    /// Write a core file for a debugger, at the failure or the end of the run
+    /// Write a core file for a debugger, if the run fails
     #[arg(long, value_name = "PATH", conflicts_with_all = ["seeds", "state"])]
     core: Option<PathBuf>,
     /// Write it at the call with this number in the film
@@ -74,16 +74,16 @@ impl Arguments {
         if let (Some(path), Some(film)) = (&self.film, &film) {
             files::write(path, film.as_bytes()).doing("save the film")?;
         }
-        if let Some(path) = &self.core {
-            let inspection = Inspection { core: Some(core::request(path, self.at, None)), ..Inspection::default() };
-            let replay = sandbox::play(&Run { is_heard: false, inspection: Some(&inspection), ..run })?;
-            say_aside(&core::report(path, replay.sightings.core.as_ref())?);
-        }
         if json {
             say(&answer.json);
         } else {
             // Standard output belongs to the program.
             say_aside(&(untested(&answer.account) + &answer.text));
+        }
+        if let Some(path) = self.core.as_ref().filter(|_| self.at.is_some() || answer.verdict != Verdict::Pass) {
+            let inspection = Inspection { core: Some(core::request(path, self.at, None)), ..Inspection::default() };
+            let replay = sandbox::play(&Run { is_heard: false, inspection: Some(&inspection), ..run })?;
+            say_aside(&core::report(path, replay.sightings.core.as_ref())?);
         }
         Ok(answer.verdict)
     }
@@ -128,7 +128,8 @@ pub(super) fn play(job: &Job, run: &Run<'_>, twice: bool) -> Result<(Answer, Opt
     }
     let Sightings { crashes, at_end, .. } = &sightings;
     let stacks = stack::describe(crashes.iter().chain(at_end));
-    if let (Ending::Killed(_), Some(frame)) = (&ending, crashes.last().and_then(|crash| crash.stack.own_frame())) {
+    let fatal = crashes.last().filter(|crash| crash.signal.is_some_and(|signal| ending == Ending::Killed(signal)));
+    if let Some(frame) = fatal.and_then(|crash| crash.stack.own_frame()) {
         reason = format!("{reason}, in {frame}");
     }
     let (seed, time_us) = (run.seed, time.as_micros() as u64);

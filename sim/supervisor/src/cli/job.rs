@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use commands::files;
 use serde::{Deserialize, Serialize};
 use sim_core::account::{Account, Expectation};
 
 use super::{LIMIT, crash, resolve};
-use crate::assertions::Assertions;
+use crate::assertions::{self, Assertions};
 use crate::dependencies::Opened;
 use crate::error::{Context, Error};
 use crate::recording::Boot;
@@ -54,11 +55,11 @@ pub struct Program {
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "10s")]
     spin_limit: Duration,
     /// A probe of the program that a sweep must pass, although the program does not declare it
-    #[arg(long, value_name = "MESSAGE")]
+    #[arg(long, value_name = "MESSAGE", value_parser = NonEmptyStringValueParser::new())]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     reach: Vec<String>,
     /// An assertion or a probe of the program that a sweep may miss
-    #[arg(long, value_name = "MESSAGE")]
+    #[arg(long, value_name = "MESSAGE", value_parser = NonEmptyStringValueParser::new())]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     rare: Vec<String>,
     /// The program and its arguments
@@ -117,6 +118,10 @@ impl Program {
             let given = text.split_once('=').map(|(name, value)| (name, value.into()));
             let missing = || Error::Usage(format!("--env {text}: this variable is not set; write {text}=VALUE"));
             all.extend([given.or_else(|| Some((text, std::env::var_os(text)?))).ok_or_else(missing)?]);
+        }
+        if all.contains_key(assertions::VARIABLE) {
+            let why = "the supervisor sets it, to read the program's assertions";
+            return Err(Error::Usage(format!("--env {}: leave it out, because {why}", assertions::VARIABLE)));
         }
         Ok(all.into_iter().map(|(name, value)| [name.into(), value].join("=".as_ref())).collect())
     }

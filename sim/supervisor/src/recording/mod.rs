@@ -143,7 +143,8 @@ impl fmt::Display for Event {
                 _ => write!(f, "the rename of {subject}"),
             },
             Change::Write { offset, data, .. } => {
-                write!(f, "the write of {} bytes to {subject} at {offset}", data.len())
+                let unit = if data.len() == 1 { "byte" } else { "bytes" };
+                write!(f, "the write of {} {unit} to {subject} at {offset}", data.len())
             }
             Change::SetLen { len, .. } => write!(f, "the resizing of {subject} to {len} bytes"),
             Change::Sync { range, .. } if *range == WHOLE_FILE => write!(f, "the sync of {subject}"),

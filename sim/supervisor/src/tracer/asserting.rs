@@ -43,11 +43,11 @@ impl Tracer {
                 }
                 Ok(News::Passed(_)) => {}
                 Ok(News::Broken(broken)) => {
-                    self.sight_crash(call.tracee, "breaks the assertion")?;
+                    self.sight_crash(call.tracee, "breaks the assertion", None)?;
                     return Err(Halt::End(Ending::Broken(broken)));
                 }
                 Err(_) if !line.ends_with(b"\n") => {
-                    _ = self.assertion_file.unfinished.insert(call.process, line.into())
+                    self.assertion_file.unfinished.insert(call.process, line.into());
                 }
                 Err(why) => return unreadable(line, &why),
             }

@@ -92,10 +92,7 @@ fn become_program(launch: &Launch<'_>, [output, errors]: &[PipeWriter; 2]) -> Re
     let strings =
         |texts: &[OsString]| texts.iter().map(|text| CString::new(text.as_bytes())).collect::<Result<Vec<_>, _>>();
     let command = strings(launch.command).doing("pass the arguments")?;
-    let (mut environment, start) = (launch.environment.to_vec(), format!("{}=", assertions::VARIABLE));
-    if !environment.iter().any(|variable| variable.as_bytes().starts_with(start.as_bytes())) {
-        environment.push((start + assertions::FILE).into());
-    }
+    let environment = [launch.environment, &[format!("{}={}", assertions::VARIABLE, assertions::FILE).into()]].concat();
     let environment = strings(&environment).doing("pass the environment")?;
     let program = CString::new(launch.program.as_bytes()).doing("pass the arguments")?;
     let action = format!("run {} ({})", launch.program.display(), launch.hint);

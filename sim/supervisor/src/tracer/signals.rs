@@ -211,7 +211,7 @@ impl Tracer {
             return unsupported("signals that stop a process");
         }
         if let Some(fault) = CRASHES.into_iter().find(|fault| *fault as i32 == signal) {
-            self.sight_crash(tracee, &format!("gets {fault}"))?;
+            self.sight_crash(tracee, &format!("gets {fault}"), Some(signal))?;
         }
         tracee.resume(signal).doing("end a process")?;
         let process = self.thread(tracee).process;

@@ -33,6 +33,7 @@ fn a_shell_script_states_assertions() {
     says(0, "", r#""assert_type": "always", "condition": true"#, "PASS");
     says(1, "", r#""assert_type": "always", "condition": false"#, "\"it works\" is broken");
     says(1, "", r#""assert_type": "reachability", "must_hit": false"#, "\"it works\" is reached");
+    says(2, "--env ANTITHESIS_SDK_LOCAL_OUTPUT=/tmp/a", "", "leave it out");
     says(0, "--reach 'it works'", r#""assert_type": "reachability""#, "PASS");
     says(5, "--reach another", r#""assert_type": "reachability""#, "another");
 }

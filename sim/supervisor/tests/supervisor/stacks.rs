@@ -48,3 +48,14 @@ fn a_core_file_replaces_no_other_file_and_needs_its_moment() {
     place.expect(2, "sim core f/*.json --at 99999", "no such moment");
     place.expect(0, "sim core f/*.json --at 5", "open it: gdb ");
 }
+
+#[test]
+#[ignore = "needs the supervisor's rights"]
+fn the_verdict_and_the_core_file_are_of_the_crash_that_ends_the_run() {
+    let place = Place::new();
+    place.run(0, "cc -g -pthread failures.c -o failures");
+    let terminated = place.run(1, "sim exec -- sh -c './failures crash; kill $$'");
+    assert!(terminated.contains("killed by signal 15\n"), "{terminated}");
+    place.expect(1, "sim exec --core c -- sh -c './failures crash; sleep 1; exec ./failures crash'", "process 2 at 1.");
+    place.expect(0, "sim exec --core c -- true", "PASS");
+}

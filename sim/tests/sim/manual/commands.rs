@@ -18,8 +18,6 @@ use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 
 use super::read;
 
-const SIM: &str = env!("CARGO_BIN_EXE_sim");
-
 /// The scenario file that the README quotes and plays.
 const EXAMPLE: &str = "scenarios/examples/double-booking.toml";
 

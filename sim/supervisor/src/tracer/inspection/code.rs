@@ -30,17 +30,8 @@ const MAX_FRAMES: usize = 200;
 const SIGRETURN: [u8; 9] = [0x48, 0xc7, 0xc0, 0x0f, 0, 0, 0, 0x0f, 0x05];
 
 /// Parts of the paths of sources and programs that a user has only installed.
-const OF_LIBRARIES: [&str; 9] = [
-    "/rustc/",
-    "/rust/deps/",
-    "/rustlib/",
-    "/.cargo/registry/",
-    "/.cargo/git/",
-    "/pkg/mod/",
-    "/lib/python",
-    "/lib/go",
-    "/usr/",
-];
+const OF_LIBRARIES: [&str; 8] =
+    ["/rustc/", "/rust/deps/", "/rustlib/", "/.cargo/registry/", "/.cargo/git/", "/pkg/mod/", "/lib/python", "/lib/go"];
 
 /// The beginnings of the functions that compilers and runtimes link into a program.
 const OF_RUNTIMES: [&str; 8] = ["_", "std::", "core::", "alloc::", "test::", "<", "runtime.", "rust_"];
@@ -64,7 +55,9 @@ pub struct Code {
 }
 
 pub fn is_of_library(path: &Path) -> bool {
-    OF_LIBRARIES.iter().any(|part| path.to_string_lossy().contains(part))
+    // Containers often have the application in /usr/src.
+    path.starts_with("/usr") && !path.starts_with("/usr/src")
+        || OF_LIBRARIES.iter().any(|part| path.to_string_lossy().contains(part))
 }
 
 /// The path of a source as the user would write it.
@@ -182,7 +175,9 @@ impl Code {
                     break;
                 };
                 // The handler only reports what has happened here.
-                frames.iter_mut().for_each(|frame: &mut Frame| frame.is_own = false);
+                for Frame { is_own, .. } in &mut frames {
+                    *is_own = false;
+                }
                 (registers, address) = (UnwindRegsX86_64::new(ip, sp, bp), FrameAddress::from_instruction_pointer(ip));
             }
             let mapping = code.iter().find(|mapping| mapping.addresses.contains(&address.address_for_lookup()));

@@ -131,7 +131,7 @@ impl Tracer {
 
     fn sighting(&mut self, tracee: Tracee, deed: String) -> Result<Sighting> {
         let (host, thread) = (self.threads[&tracee].host, name(tracee));
-        Ok(Sighting { time: self.time, host, thread, deed, stack: self.stack(tracee)? })
+        Ok(Sighting { time: self.time, host, thread, deed, signal: None, stack: self.stack(tracee)? })
     }
 
     fn moment(&self) -> Option<Moment> {
@@ -147,9 +147,11 @@ impl Tracer {
     /// Writes the core file of a thread's process, or of the one that the user has asked for.
     fn dump(&mut self, meant: Option<Tracee>, deed: Option<&str>, cause: Cause) -> Result<()> {
         let candidates = self.threads.iter().filter(|(_, it)| self.fits_request(it) && !it.has_retired());
-        let chosen = candidates.min_by_key(|(tracee, thread)| (Some(**tracee) != meant, thread.waits_for_child()));
-        let Some((&tracee, &Thread { process, host, .. })) = chosen.filter(|_| Some(cause) > self.notebook.core_cause)
-        else {
+        let chosen =
+            candidates.min_by_key(|(tracee, it)| (Some(**tracee) != meant, it.waits_for_child(), it.call.is_some()));
+        // The run has survived the earlier crashes, so its verdict is about the last one.
+        let tells_more = Some(cause) > self.notebook.core_cause || cause == Cause::Crash;
+        let Some((&tracee, &Thread { process, host, .. })) = chosen.filter(|_| tells_more) else {
             return Ok(());
         };
         let mut threads = vec![tracee];
@@ -180,11 +182,11 @@ impl Tracer {
         }
     }
 
-    pub(super) fn sight_crash(&mut self, tracee: Tracee, deed: &str) -> Result<()> {
+    pub(super) fn sight_crash(&mut self, tracee: Tracee, deed: &str, signal: Option<i32>) -> Result<()> {
         if self.notebook.inspection.is_some() && self.notebook.sightings.crashes.len() < MAX_CRASHES {
             self.dump_failure(tracee, deed, Cause::Crash)?;
             let sighting = self.sighting(tracee, deed.into())?;
-            self.notebook.sightings.crashes.push(sighting);
+            self.notebook.sightings.crashes.push(Sighting { signal, ..sighting });
         }
         Ok(())
     }
@@ -217,7 +219,7 @@ impl Tracer {
                 let bytes = Buffers::of(call).and_then(|all| all.read(tracee, all.len().min(SEEN_BYTES) as usize));
                 let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
                 if call.int(0) == libc::STDERR_FILENO && text.contains(" panicked at ") {
-                    return self.sight_crash(tracee, "panics");
+                    return self.sight_crash(tracee, "panics", None);
                 }
                 if wants_sends
                     && self.hosts[self.host].mirror.is_none()
@@ -266,6 +268,7 @@ impl Tracer {
     pub fn take_sightings(&mut self, is_hanging: bool) -> Result<Sightings> {
         if is_hanging {
             let threads = self.threads.iter().filter(|(_, thread)| !thread.has_retired() && !thread.waits_for_child());
+            let threads = threads.filter(|(tracee, _)| !self.hides_housekeeping(**tracee));
             for (tracee, deed) in threads.take(MAX_THREADS).map(|(it, thread)| (*it, thread.deed())).collect::<Vec<_>>()
             {
                 let sighting = self.sighting(tracee, deed)?;
