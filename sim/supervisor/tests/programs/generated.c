@@ -1,6 +1,8 @@
 // Generates small programs of system calls, runs each in a process of its own, and prints one line with all its results.
 //
-//     generated linux|supervised FIRST END
+//     generated linux|catching|supervised FIRST END
+//
+// `catching` is `linux` with a handler for SIGCHLD, so that the kernel queues this signal as it does for a traced process.
 //
 // A program has eight slots for descriptors. Its steps create, copy, close and use files, pipes, sockets, timers, epolls, signals and
 // semaphores. Some steps run in a child. One thread at a time may wait in a call while further steps go on.
@@ -355,9 +357,12 @@ static void play(long seed) {
   printf("\n");
 }
 
+static void do_nothing(int signal) { (void)signal; }
+
 int main(int count, char **words) {
   if (count != 4) return 2;
   is_supervised = !strcmp(words[1], "supervised");
+  if (!strcmp(words[1], "catching")) signal(SIGCHLD, do_nothing);
   sigset_t set = used_signals();
   sigprocmask(SIG_BLOCK, &set, NULL);
   for (long seed = atol(words[2]); seed < atol(words[3]); seed++) {

@@ -37,10 +37,10 @@ fn generated_programs_agree_with_linux() {
     let differing = (0..).zip(expected.lines().zip(found.lines())).filter(|(_, (expected, found))| expected != found);
     let mut woken = 0;
     for (number, (_, found)) in differing {
-        // The one known difference: Linux drops an ignored SIGCHLD at once, unless the process is traced or blocks it. If it is
+        // The one known difference: Linux drops an ignored SIGCHLD at once, unless the process is traced or catches it. If it is
         // not dropped, it makes an epoll look at its signalfd again, whose readiness a child may have taken from their shared epoll.
-        let blocking = place.run(0, &format!("env --block-signal=CHLD ./generated linux {number} {}", number + 1));
-        assert_eq!(found, blocking.trim_end_matches('\n'));
+        let catching = place.run(0, &format!("./generated catching {number} {}", number + 1));
+        assert_eq!(found, catching.trim_end_matches('\n'));
         woken += 1;
     }
     assert!(woken <= count / 1000, "{woken} programs have needed the known difference");
