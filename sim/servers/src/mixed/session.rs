@@ -206,13 +206,18 @@ impl<'m, 'd> Session<'m, 'd> {
         let client = self.client.take()?;
         self.mix.ingredients.heard.borrow_mut().insert(client.notifications().to_vec());
         self.note("disconnects");
-        // Its node now drops its temporary table, which changes the schema like any other DROP.
-        if self.ingredients.has_temporary_table {
+        self.expect_end_of(self.number);
+        self.mix.ingredients.with_temporary_table.borrow_mut().remove(&self.number);
+        Some(client)
+    }
+
+    /// When the session of a client ends, its node drops its temporary table. That changes the schema like any other DROP.
+    pub fn expect_end_of(&self, client: u8) {
+        if self.mix.ingredients.with_temporary_table.borrow().contains(&client) {
             let database = self.mix.database;
             database.causes().begin_action(Cause::Commit);
             database.causes().end_action(Cause::Commit, database.now_ns() + AFTERMATH_NS);
         }
-        Some(client)
     }
 
     fn note(&self, text: &str) {

@@ -136,9 +136,11 @@ impl Ingredient for Action {
                 session.act_as(&[Cause::Cancellation], async |session| session.query(sql).await).await?;
             }
             Self::Terminate { client } => {
-                let name = format!("c{}", 1 + client % session.mix.shape.clients);
-                let sql =
-                    format!("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = '{name}'");
+                let victim = 1 + client % session.mix.shape.clients;
+                session.expect_end_of(victim);
+                let sql = format!(
+                    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'c{victim}'"
+                );
                 session.act_as(&[Cause::Termination], async |session| session.query(&sql).await).await?;
             }
             Self::TakeAll => {

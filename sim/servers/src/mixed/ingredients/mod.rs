@@ -18,6 +18,9 @@ mod settings;
 mod transactions;
 mod vacuum;
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
 use engine::sql::SqlState;
 use serde::{Deserialize, Serialize};
 
@@ -78,6 +81,8 @@ pub struct Shared {
     past: past::Commits,
     roles: roles::Changes,
     sequences: sequences::Taken,
+    /// The clients whose sessions have tried to create their temporary tables.
+    pub with_temporary_table: RefCell<BTreeSet<u8>>,
 }
 
 /// What they remember until a client disconnects.
@@ -86,8 +91,6 @@ pub struct OfSession {
     listener: Option<notifications::Listener>,
     ownership: Option<locks::Ownership>,
     pub limits: settings::Limits,
-    /// Whether it has ever tried to create its temporary table.
-    pub has_temporary_table: bool,
 }
 
 /// What they remember of a session, and a rollback undoes. The default claims nothing, as is needed after a commit in doubt.

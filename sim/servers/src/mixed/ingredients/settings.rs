@@ -97,7 +97,7 @@ impl Ingredient for Action {
         let (sql, expression, value) = match *self {
             Self::Check => return Ok(()),
             Self::TemporaryTable => {
-                session.ingredients.has_temporary_table = true;
+                session.mix.ingredients.with_temporary_table.borrow_mut().insert(session.number);
                 let value = session.mix.fresh_number().to_string();
                 let sql = format!("DROP TABLE IF EXISTS own; CREATE TEMP TABLE own AS SELECT '{value}' AS v");
                 (sql, "(SELECT v FROM own)".to_owned(), value)
