@@ -13,7 +13,7 @@ fn the_crate_of_antithesis_fails_by_its_always_and_is_vacuous_without_its_someti
         place.path("ledger"),
     )
     .unwrap();
-    let sweep = |code, mode: &str| place.run(code, &format!("sim exec --seeds 0..10 -- ./ledger {mode}"));
+    let sweep = |code, mode: &str| place.run(code, &format!("sim exec --seeds 0..60 -- ./ledger {mode}"));
     sweep(0, "");
     let racy = sweep(1, "racy");
     assert!(racy.contains(r#""the balance is not negative" is broken at "#) && racy.contains("ledger.rs:"), "{racy}");
