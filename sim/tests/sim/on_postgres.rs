@@ -179,13 +179,13 @@ fn a_file_says_what_does_not_fit_its_workers() {
     let told = "[[invariant]]\nname = 'a'\nfinally = 'TABLE sim.told'";
     for (top, rest, options, part) in [
         ("ops = 5\n", "", "", "`ops` is for scripts"),
-        ("faults = ['partition']\n", "", "", "choose among reset"),
+        ("faults = ['partition']\n", "", "", "choose among kill,pause,reset"),
         ("nodes = 3\n", "", "", "`nodes` is for Orrery's cluster"),
         ("", told, "", "`sim.told` has only what scripts were told"),
         ("", "", "--on orrery", "add --on postgres"),
         ("", "", "--on postgre", "did you mean `postgres`?"),
         ("", "", "--ops 3", "are for scripts"),
-        ("", "", "--faults partition", "choose among reset"),
+        ("", "", "--faults partition", "choose among kill,pause,reset"),
     ] {
         assert_has(&workers(top, 1, "true", rest).sim(&format!("--scenario a.toml --seed 1 {options}"), 2), &[part]);
     }
